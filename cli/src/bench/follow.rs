@@ -133,7 +133,7 @@ mod tests {
         let client = node("node0", |path| (path == paths::STATUS).then(|| head(5, 95)));
         let (heights, announced) = mpsc::channel();
         heights.send(Height(5)).unwrap();
-        let (stop, tracker) = (AtomicBool::new(false), Tracker::new(&[]));
+        let (stop, tracker) = (AtomicBool::new(false), Tracker::new(&[], 1));
         let failure = fetch(&client, (&before).into(), &stop, &announced, &tracker).unwrap_err();
         assert_eq!(failure.code, WENT_BACK_CODE);
     }

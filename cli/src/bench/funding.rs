@@ -13,7 +13,11 @@ use crate::{
     },
     output::table::grouped,
 };
-use client::{Client, ProofChecker, api, bulk, get_entries, paths};
+use client::{
+    Client, ProofChecker, api,
+    bulk::{self, SendWindow},
+    get_entries, paths,
+};
 use ledger::{
     codec,
     fees::Fees,
@@ -30,8 +34,12 @@ const TRANSFERS_MAX: u64 = 64;
 /// A transfer with its share of the transaction takes less, even in a transaction of 1 KiB.
 const TRANSFER_BYTES: u64 = 64;
 const REQUEST_TRANSACTIONS_MAX: usize = 64;
-/// How many transactions may be pending when more are sent. They nearly fill a block.
-const PENDING_MAX: u64 = 768;
+/// How many transactions may be pending on fast links. They nearly fill a block.
+const PENDING_MAX: u64 = 832;
+/// How many may be pending at the start: about three seconds on a link that carries 80 kB/s.
+const PENDING_FIRST: u64 = 80;
+/// How much work is pending from then on.
+const WINDOW_SPAN: Duration = Duration::from_secs(2);
 /// How long a payer's nonce may stand still.
 const COMMIT_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_DELAY: Duration = Duration::from_millis(20);
@@ -55,6 +63,9 @@ pub struct Treasury<'a> {
     pub payers: Vec<PayingKey>,
     pub deposit: u64,
     transfers_max: usize,
+    window: SendWindow,
+    /// How many transactions were pending after the last request.
+    pending: u64,
 }
 
 impl<'a> Treasury<'a> {
@@ -78,6 +89,8 @@ impl<'a> Treasury<'a> {
             payers,
             deposit: limits.entry_deposit.0,
             transfers_max: usize::try_from(transfers_max).unwrap_or(1),
+            window: SendWindow::new(WINDOW_SPAN, PENDING_FIRST, Instant::now()),
+            pending: 0,
         })
     }
 
@@ -94,11 +107,9 @@ impl<'a> Treasury<'a> {
                     "no account can pay {amount} to {address:.12}"
                 )));
             };
+            let (first_nonce, room) = self.await_room(&payer.key)?;
             let mut operations = Vec::new();
-            for grant in grants
-                .iter()
-                .take(self.transfers_max * REQUEST_TRANSACTIONS_MAX)
-            {
+            for grant in grants.iter().take(self.transfers_max * room) {
                 let cost = grant.amount + if grant.is_new { self.deposit } else { 0 };
                 let Some(rest) = payer.balance.checked_sub(cost) else {
                     break;
@@ -111,7 +122,8 @@ impl<'a> Treasury<'a> {
             if operations.is_empty() {
                 await_commits(self.client, &payer.key, 0)?;
             } else {
-                self.submit(&payer.key, &operations)?;
+                self.submit(&payer.key, first_nonce, &operations)?;
+                self.pending += operations.len().div_ceil(self.transfers_max) as u64;
                 self.payers.push(payer);
             }
         }
@@ -125,8 +137,19 @@ impl<'a> Treasury<'a> {
         Ok(())
     }
 
-    fn submit(&self, key: &SecretKey, operations: &[Operation]) -> Result {
-        let first = await_commits(self.client, key, PENDING_MAX)?.next_nonce;
+    /// Returns the payer's next nonce, and how many transactions the next request may have.
+    fn await_room(&mut self, key: &SecretKey) -> Result<(Nonce, usize)> {
+        let limit = |window: &SendWindow| window.limit().min(PENDING_MAX);
+        let found = await_commits(self.client, key, limit(&self.window) - 1)?;
+        let pending = found.next_nonce.0.saturating_sub(found.account.nonce.0);
+        self.window
+            .record(self.pending.saturating_sub(pending), Instant::now());
+        self.pending = pending;
+        let room = usize::try_from(limit(&self.window).saturating_sub(pending)).unwrap_or(1);
+        Ok((found.next_nonce, room.clamp(1, REQUEST_TRANSACTIONS_MAX)))
+    }
+
+    fn submit(&self, key: &SecretKey, first: Nonce, operations: &[Operation]) -> Result {
         let status: api::Status = self.client.get(paths::STATUS)?;
         let batches = operations.chunks(self.transfers_max);
         let sign = |(batch, nonce): (&[Operation], u64)| {

@@ -2,13 +2,18 @@
 //!
 //! With a rate, the loop is open: a transaction is sent when it is due, whatever happened to earlier
 //! ones, and its latency counts from that time. Without a rate, the loop is closed: each lane has a
-//! limited number of transactions in flight, and sends more as blocks are committed.
+//! limited number of transactions in flight, and sends more as blocks are committed. Unless
+//! `--in-flight` says how many, each node also gets only as many as it commits in about a second.
 
 use super::{
     Plan, REQUEST_TIMEOUT,
     traffic::{LaneLayout, PlannedTransfer, TrafficPlan},
 };
-use client::{Client, api::TransactionAnswer, bulk};
+use client::{
+    Client,
+    api::TransactionAnswer,
+    bulk::{self, SendWindow},
+};
 use ledger::hash::TxId;
 use std::{
     collections::HashMap,
@@ -25,6 +30,13 @@ const REQUEST_TRANSACTIONS_MAX: usize = 256;
 const THREADS_MIN: usize = 16;
 /// How long to wait if there is nothing to send, or if a node refuses more.
 const RETRY_DELAY: Duration = Duration::from_millis(2);
+/// Without a rate: how long a refused request waits for a block to make room.
+const REFUSED_DELAY_US: u64 = 100_000;
+/// How much work is in flight without a rate. This is also the latency once a link is full.
+const WINDOW_SPAN: Duration = Duration::from_millis(1250);
+/// The transactions in flight at the start, of all nodes together. Links of 2 Mbit/s commit them
+/// within two seconds.
+const WINDOW_FIRST: u64 = 2048;
 
 /// Signed transactions in the order of sending: id and canonical bytes.
 pub type SignedLane = Vec<(TxId, Vec<u8>)>;
@@ -34,6 +46,8 @@ pub struct Tracker {
     start: Instant,
     index: HashMap<TxId, (u32, u32)>,
     lanes: Vec<Progress>,
+    /// One for each node. Lane `i` is sent through node `i % nodes`.
+    windows: Mutex<Vec<SendWindow>>,
     accepted: AtomicU64,
     latencies_us: Mutex<Vec<u64>>,
     last_commit_us: AtomicU64,
@@ -47,6 +61,7 @@ pub struct Tracker {
 struct Progress {
     /// A node may refuse one sender of a lane and accept the next, so a count would not do.
     is_accepted: Vec<AtomicBool>,
+    is_committed: Vec<AtomicBool>,
     committed: AtomicU64,
     /// When each transaction was first due or sent, in microseconds since the start plus 1. 0 means not yet.
     sent_us: Vec<AtomicU64>,
@@ -57,7 +72,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 impl Tracker {
-    pub fn new(lanes: &[SignedLane]) -> Self {
+    pub fn new(lanes: &[SignedLane], nodes: usize) -> Self {
         let mut index = HashMap::with_capacity(lanes.iter().map(Vec::len).sum());
         let mut progress = Vec::with_capacity(lanes.len());
         for (number, lane) in (0u32..).zip(lanes) {
@@ -66,12 +81,16 @@ impl Tracker {
             }
             progress.push(Progress {
                 is_accepted: lane.iter().map(|_| AtomicBool::new(false)).collect(),
+                is_committed: lane.iter().map(|_| AtomicBool::new(false)).collect(),
                 committed: AtomicU64::new(0),
                 sent_us: lane.iter().map(|_| AtomicU64::new(0)).collect(),
             });
         }
+        let start = Instant::now();
+        let window = |_| SendWindow::new(WINDOW_SPAN, WINDOW_FIRST.div_ceil(nodes as u64), start);
         Self {
-            start: Instant::now(),
+            start,
+            windows: Mutex::new((0..nodes).map(window).collect()),
             index,
             lanes: progress,
             accepted: AtomicU64::new(0),
@@ -91,6 +110,8 @@ impl Tracker {
     pub fn record_committed(&self, ids: &[TxId]) {
         let now = self.now_us();
         let mut latencies = lock(&self.latencies_us);
+        let mut windows = lock(&self.windows);
+        let mut by_node = vec![0; windows.len()];
         for id in ids {
             let Some((lane, transaction)) = self.index.get(id) else {
                 continue;
@@ -98,10 +119,15 @@ impl Tracker {
             let progress = &self.lanes[*lane as usize];
             // The node's answer may have been lost.
             self.record_accepted(progress, *transaction as usize);
+            progress.is_committed[*transaction as usize].store(true, Ordering::Relaxed);
             progress.committed.fetch_add(1, Ordering::Relaxed);
+            by_node[*lane as usize % windows.len()] += 1;
             let sent = progress.sent_us[*transaction as usize].load(Ordering::Relaxed);
             latencies.push(now.saturating_sub(sent.saturating_sub(1)));
             self.last_commit_us.store(now, Ordering::Relaxed);
+        }
+        for (window, count) in windows.iter_mut().zip(by_node) {
+            window.record(count, Instant::now());
         }
         *lock(&self.blocks) += 1;
         self.new_block.notify_all();
@@ -126,6 +152,22 @@ impl Tracker {
     /// Transactions that were accepted, but not committed yet.
     pub fn outstanding(&self) -> u64 {
         self.accepted().saturating_sub(self.committed_total())
+    }
+
+    /// The positions of the outstanding transactions of a lane.
+    pub fn outstanding_in(&self, lane: usize) -> impl Iterator<Item = usize> {
+        let progress = &self.lanes[lane];
+        (0..progress.is_accepted.len()).filter(|&at| {
+            progress.is_accepted[at].load(Ordering::Relaxed)
+                && !progress.is_committed[at].load(Ordering::Relaxed)
+        })
+    }
+
+    #[cfg(test)]
+    pub fn accept_all(&self) {
+        for progress in &self.lanes {
+            (0..progress.is_accepted.len()).for_each(|at| self.record_accepted(progress, at));
+        }
     }
 
     pub fn accepted(&self) -> u64 {
@@ -187,10 +229,12 @@ impl LaneQueue<'_> {
         self.next - 1
     }
 
+    fn in_flight(&self) -> u64 {
+        (self.next as u64).saturating_sub(self.progress.committed.load(Ordering::Relaxed))
+    }
+
     fn has_room(&self, in_flight_max: u64) -> bool {
-        let in_flight =
-            (self.next as u64).saturating_sub(self.progress.committed.load(Ordering::Relaxed));
-        self.has_more() && in_flight < in_flight_max
+        self.has_more() && self.in_flight() < in_flight_max
     }
 }
 
@@ -223,6 +267,11 @@ pub fn run(clients: &[Client], lanes: &[SignedLane], tracker: &Tracker, plan: Pl
                     is_stopped: false,
                 })
                 .collect();
+            let node = index % clients.len();
+            let share = WindowShare {
+                node,
+                threads: (count - node).div_ceil(clients.len()) as u64,
+            };
             let worker = Worker {
                 client,
                 queues,
@@ -230,6 +279,7 @@ pub fn run(clients: &[Client], lanes: &[SignedLane], tracker: &Tracker, plan: Pl
                 start_us,
                 cursor: 0,
                 in_flight_max,
+                share: plan.in_flight.is_none().then_some(share),
             };
             let schedule = plan.rate.map(|rate| Schedule {
                 rate,
@@ -257,6 +307,13 @@ impl Schedule {
     }
 }
 
+/// The threads that send through a node have equal parts of its window.
+#[derive(Clone, Copy)]
+struct WindowShare {
+    node: usize,
+    threads: u64,
+}
+
 struct Worker<'a> {
     client: &'a Client,
     queues: Vec<LaneQueue<'a>>,
@@ -265,6 +322,8 @@ struct Worker<'a> {
     cursor: usize,
     /// For each lane, without a rate.
     in_flight_max: u64,
+    /// `None` if the user has said how many transactions are in flight.
+    share: Option<WindowShare>,
 }
 
 impl Worker<'_> {
@@ -282,21 +341,39 @@ impl Worker<'_> {
                 self.tracker.await_block(blocks, end_us);
             } else if batch.is_empty() || !self.send(&batch) {
                 std::thread::sleep(RETRY_DELAY);
+                if schedule.is_none() {
+                    let retry_us = self.tracker.now_us() + REFUSED_DELAY_US;
+                    self.tracker.await_block(blocks, retry_us.min(end_us));
+                }
             }
         }
     }
 
+    /// How many transactions the next request may have.
+    fn room(&self) -> usize {
+        let Some(WindowShare { node, threads }) = self.share else {
+            return REQUEST_TRANSACTIONS_MAX;
+        };
+        let limit = lock(&self.tracker.windows)[node].limit().div_ceil(threads);
+        let running = self.queues.iter().filter(|queue| !queue.is_stopped);
+        let room = limit.saturating_sub(running.map(LaneQueue::in_flight).sum());
+        usize::try_from(room)
+            .unwrap_or(usize::MAX)
+            .min(REQUEST_TRANSACTIONS_MAX)
+    }
+
     /// As many transactions as the lanes may have in flight, taken from all lanes in turn.
     fn closed_loop_batch(&mut self) -> Vec<(usize, usize)> {
-        let mut batch = Vec::with_capacity(REQUEST_TRANSACTIONS_MAX);
+        let room = self.room();
+        let mut batch = Vec::with_capacity(room);
         let now = self.tracker.now_us();
         for _ in 0..self.queues.len() {
-            if batch.len() == REQUEST_TRANSACTIONS_MAX {
+            if batch.len() == room {
                 break;
             }
             self.cursor = (self.cursor + 1) % self.queues.len();
             let queue = &mut self.queues[self.cursor];
-            while queue.has_room(self.in_flight_max) && batch.len() < REQUEST_TRANSACTIONS_MAX {
+            while queue.has_room(self.in_flight_max) && batch.len() < room {
                 batch.push((self.cursor, queue.take_next(now)));
             }
         }
@@ -391,13 +468,44 @@ mod tests {
     #[test]
     fn a_transaction_counts_once_whether_its_answer_or_its_block_comes_first() {
         let ids = [1, 2, 3].map(|byte| TxId([byte; 32]));
-        let tracker = Tracker::new(&[ids.map(|id| (id, Vec::new())).to_vec()]);
+        let tracker = Tracker::new(&[ids.map(|id| (id, Vec::new())).to_vec()], 1);
         tracker.record_accepted(&tracker.lanes[0], 2);
         tracker.record_committed(&ids[..1]);
         assert_eq!((tracker.accepted(), tracker.outstanding()), (2, 1));
         tracker.record_accepted(&tracker.lanes[0], 0);
         tracker.record_committed(&ids[2..]);
         assert_eq!((tracker.accepted(), tracker.outstanding()), (2, 0));
+    }
+
+    #[test]
+    fn without_blocks_only_the_first_window_is_sent() {
+        let lane = |number: u8| {
+            (0..32)
+                .map(|at| (TxId([number ^ at; 32]), Vec::new()))
+                .collect()
+        };
+        let lanes: Vec<SignedLane> = (0..=255).map(lane).collect();
+        let tracker = Tracker::new(&lanes, 4);
+        let queue = |(lane, progress)| LaneQueue {
+            lane,
+            progress,
+            next: 0,
+            is_stopped: false,
+        };
+        let mut worker = Worker {
+            client: &Client::new("unused", "http://127.0.0.1:1"),
+            queues: lanes.iter().zip(&tracker.lanes).map(queue).collect(),
+            tracker: &tracker,
+            start_us: 0,
+            cursor: 0,
+            in_flight_max: 32,
+            share: Some(WindowShare {
+                node: 0,
+                threads: 1,
+            }),
+        };
+        let sent: usize = (0..10).map(|_| worker.closed_loop_batch().len()).sum();
+        assert_eq!(sent as u64, WINDOW_FIRST / 4);
     }
 
     #[test]

@@ -10,6 +10,7 @@
 //! received the block. The clients run on the same cores as the nodes and slow them down.
 
 mod accounts;
+mod drain;
 mod follow;
 mod funding;
 mod load;
@@ -44,11 +45,10 @@ use traffic::{LaneLayout, TrafficPlan};
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
-/// How long a node may take to get the blocks that the first one has.
+/// How long a node that lacks blocks of the first one may get none of them.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(30);
 /// For how many blocks a signed transaction stays valid.
 const VALID_BLOCKS: u64 = 1_000_000;
-const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long to verify signatures to measure the ceiling.
 const CEILING_DURATION: Duration = Duration::from_secs(2);
 /// Signatures per batch.
@@ -144,21 +144,23 @@ pub fn run(context: &Context, plan: Plan, call: Option<&Operation>) -> Result<Re
     // A node that lacks the last new accounts would refuse their transactions.
     await_first_node(&clients);
 
-    let tracker = Arc::new(Tracker::new(&lanes));
+    let tracker = Arc::new(Tracker::new(&lanes, clients.len()));
     let head = (&first.get::<api::Status>(paths::STATUS)?).into();
     let follower = Follower::start(first.clone(), head, Arc::clone(&tracker))?;
     let (loaded, ended_early) = send_load(context, &clients, &lanes, &tracker, plan);
     context.out.tell("waiting for the last blocks");
-    wait_for_commits(&tracker, &follower);
+    drain::wait_for_commits(&tracker, &follower);
+    let lost = drain::count_lost(&clients, &lanes, &tracker);
     let blocks = follower.finish()?;
     let accepted = tracker.accepted_of(&traffic);
     // Nodes may have died under the load.
     let answering = |client: &&Client| client.readiness(STATUS_TIMEOUT).is_some();
     let clients: Vec<Client> = clients.iter().filter(answering).cloned().collect();
     await_first_node(&clients);
-    let balances_right = accounts.check(&clients, accepted, call.is_none())?;
-    let roots = compare(&clients, None)?;
     let (submitted, committed) = (tracker.accepted(), tracker.committed_total());
+    let pending = submitted.saturating_sub(committed + lost);
+    let balances_right = pending == 0 && accounts.check(&clients, accepted, call.is_none())?;
+    let roots = compare(&clients, None)?;
     let seconds = tracker.last_commit().max(loaded).as_secs_f64().max(1e-6);
     let committed_per_second = committed as f64 / seconds;
     let ceiling = verified as f64 / validators as f64;
@@ -167,7 +169,8 @@ pub fn run(context: &Context, plan: Plan, call: Option<&Operation>) -> Result<Re
         offered_per_second: rounded(plan.rate.map_or(offered, |rate| rate as f64)),
         submitted,
         committed,
-        lost: submitted.saturating_sub(committed),
+        lost,
+        pending,
         seconds: rounded(seconds),
         committed_per_second: rounded(committed_per_second),
         latency_ms: Latency::of(&tracker.latencies()),
@@ -212,18 +215,14 @@ fn prepare(
     Ok((traffic, accounts, lanes))
 }
 
-/// Waits until the nodes that answer have the first one's height, at most [`CATCH_UP_TIMEOUT`].
+/// Waits until the nodes that answer have the first one's height, for as long as they advance.
 fn await_first_node(clients: &[Client]) {
     let height = |client: &Client| Some(client.status(STATUS_TIMEOUT).ok()?.height);
     let Some(target) = clients.first().and_then(height) else {
         return;
     };
-    let deadline = Instant::now() + CATCH_UP_TIMEOUT;
-    for client in clients {
-        while height(client).is_some_and(|height| height < target) && Instant::now() < deadline {
-            std::thread::sleep(Duration::from_millis(20));
-        }
-    }
+    let lag = |client: &Client| height(client).map_or(0, |own| target.0.saturating_sub(own.0));
+    drain::wait_for_zero(CATCH_UP_TIMEOUT, || clients.iter().map(lag).sum());
 }
 
 /// Sends the signed transactions. Returns how long that took, and why it ended early if it did.
@@ -246,14 +245,6 @@ fn send_load(
         context.out.tell(why);
     }
     (loaded, ended_early)
-}
-
-/// Waits until all accepted transactions are committed, but at most [`DRAIN_TIMEOUT`].
-fn wait_for_commits(tracker: &Tracker, follower: &Follower) {
-    let deadline = Instant::now() + DRAIN_TIMEOUT;
-    while tracker.outstanding() > 0 && Instant::now() < deadline && follower.is_alive() {
-        std::thread::sleep(Duration::from_millis(20));
-    }
 }
 
 fn synced_nodes(context: &Context) -> Result<Vec<Client>> {
@@ -354,7 +345,7 @@ mod tests {
 
     #[test]
     fn an_early_end_is_explained() {
-        let tracker = Tracker::new(&[]);
+        let tracker = Tracker::new(&[], 1);
         let plan = Plan {
             rate_max: Some(5),
             ..PLAN

@@ -16,8 +16,10 @@ pub struct Report {
     pub submitted: u64,
     /// Accepted transactions that were committed.
     pub committed: u64,
-    /// Accepted transactions that were not committed.
+    /// Accepted transactions that were not committed, and that no node has any more.
     pub lost: u64,
+    /// Accepted transactions that may still be committed. The wait for them has timed out.
+    pub pending: u64,
     /// Seconds from the start to the last block.
     pub seconds: f64,
     pub committed_per_second: f64,
@@ -30,7 +32,7 @@ pub struct Report {
     pub validators: usize,
     /// Whether all nodes have the same state root.
     pub roots_equal: bool,
-    /// Whether every account has the expected nonce and balance.
+    /// Whether every account has the expected nonce and balance. False while some are `pending`.
     pub balances_right: bool,
     /// Blocks committed during the benchmark.
     pub blocks: u64,
@@ -66,7 +68,8 @@ impl Latency {
 
 impl Report {
     /// # Errors
-    /// Exit code 4 if transactions were lost, or if state roots or balances are wrong.
+    /// Exit code 4 if transactions were lost, or if state roots or balances are wrong. Exit code 1
+    /// if some are still pending.
     pub fn print(&self, context: &Context) -> Result {
         if let Some(failure) = self.failure() {
             context.out.text(&self.text());
@@ -84,6 +87,13 @@ impl Report {
         } else if !self.roots_equal {
             let differ = "the nodes' state roots differ".into();
             (differ, "compare them with `tintype verify roots`")
+        } else if self.pending > 0 {
+            let (pending, submitted) = (self.pending, self.submitted);
+            let message = format!(
+                "timed out; {pending} of {submitted} transactions are still pending, and may be committed"
+            );
+            let help = "check the nodes with `tintype status`";
+            return Some(Failure::failed("timeout", message).help(help));
         } else if !self.balances_right {
             let wrong = "an account has an unexpected nonce or balance".into();
             (
@@ -98,6 +108,10 @@ impl Report {
 
     fn text(&self) -> String {
         let latency = self.latency_ms;
+        let balances_right = match self.pending {
+            0 => self.balances_right.to_string(),
+            _ => "not checked".to_owned(),
+        };
         let mut pairs = vec![
             ("offered", format!("{} tx/s", self.offered_per_second)),
             ("submitted", grouped(self.submitted)),
@@ -106,6 +120,7 @@ impl Report {
                 format!("{} in {} blocks", grouped(self.committed), self.blocks),
             ),
             ("lost", grouped(self.lost)),
+            ("pending", grouped(self.pending)),
             (
                 "throughput",
                 format!("{} tx/s over {} s", self.committed_per_second, self.seconds),
@@ -126,7 +141,7 @@ impl Report {
             ),
             ("fraction of ceiling", self.fraction_of_ceiling.to_string()),
             ("state roots equal", self.roots_equal.to_string()),
-            ("balances correct", self.balances_right.to_string()),
+            ("balances correct", balances_right),
         ];
         pairs.extend(self.ended_early.clone().map(|why| ("ended early", why)));
         for (code, count) in &self.refused {
@@ -150,6 +165,7 @@ mod tests {
             submitted: 500,
             committed: 500,
             lost: 0,
+            pending: 0,
             seconds: 10.0,
             committed_per_second: 50.0,
             latency_ms: Latency::of(&[]),
@@ -184,6 +200,19 @@ mod tests {
             assert_eq!(document["lost"], report.lost, "{document}");
             assert_eq!(document["roots_equal"], report.roots_equal, "{document}");
         }
+    }
+
+    #[test]
+    fn pending_transactions_are_neither_lost_nor_a_success() {
+        let report = Report {
+            pending: 7,
+            balances_right: false,
+            ..valid()
+        };
+        let document = report.failure().unwrap().with_details(&report).document();
+        assert_eq!(document["error"]["code"], "timeout");
+        assert_eq!(document["pending"], 7);
+        assert_eq!(document["lost"], 0);
     }
 
     #[test]
