@@ -6,7 +6,8 @@ const BYTES_MIN = 64_000;
 const SPAN_MS = 2000;
 /** A transaction takes two to three blocks, so slow blocks need more than `SPAN_MS` in flight. */
 const BLOCKS_MIN = 3;
-const SPAN_MAX_MS = 5000;
+/** The most work in flight. If the sender's own link is the slowest, each request gets into a single block. */
+const SPAN_MAX_MS = 10_000;
 
 /** `limit` is what was committed lately. It doubles with each round trip until transactions queue. */
 export class SendWindow {

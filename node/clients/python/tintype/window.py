@@ -11,7 +11,8 @@ BYTES_MIN = 64_000
 SECONDS = 2.0
 # A transaction takes two to three blocks, so slow blocks need more than `SECONDS` in flight.
 BLOCKS_MIN = 3
-SECONDS_MAX = 5.0
+# The most work in flight. If the sender's own link is the slowest, each request gets into a single block.
+SECONDS_MAX = 10.0
 
 
 class Window:
