@@ -411,27 +411,27 @@ impl EnvelopeSender {
         Some(validators.get(address)?.power.0)
     }
 
-    /// The address and the `measure` of each peer that sets the pace.
-    fn measures(&self, measure: fn(&PacedLink) -> u64, now: Duration) -> Vec<(Address, u64)> {
-        let links = self.links.values().filter(|link| link.sets_pace(now));
+    /// The address and the `measure` of each link that has one, and of each older peer.
+    fn measures(&self, measure: impl Fn(&PacedLink) -> Option<u64>) -> Vec<(Address, u64)> {
+        let links = self.links.values();
+        let links = links.filter_map(|link| Some((link.address, measure(link)?)));
         let older = self
             .peers
             .iter()
             .filter(|p| p.route == EnvelopeRoute::Older);
         let older = older.map(|peer| (peer.key.address(), u64::MAX));
-        let links = links.map(|link| (link.address, measure(link)));
         links.chain(older).collect()
     }
 
     /// The highest `measure` that the links to a quorum reach. Without a quorum it is that of the
     /// slowest validator, and without a validator that of the fastest peer, which may be a relay.
-    fn of_quorum(&self, measure: fn(&PacedLink) -> u64, now: Duration) -> Option<u64> {
+    fn of_quorum(&self, measure: impl Fn(&PacedLink) -> Option<u64>) -> Option<u64> {
         let (own, validators) = self.validators.as_ref()?;
         let mut power = self.power_of(own).unwrap_or(0);
         if validators.is_quorum(Power(power)) {
             return Some(u64::MAX);
         }
-        let mut measures = self.measures(measure, now);
+        let mut measures = self.measures(measure);
         measures.sort_by_key(|(_, value)| Reverse(*value));
         let mut reached = measures.first()?.1;
         for (address, value) in measures {
@@ -448,11 +448,11 @@ impl EnvelopeSender {
     }
 
     fn credit_of_peers(&self, now: Duration) -> Option<u64> {
-        self.of_quorum(PacedLink::credit, now)
+        self.of_quorum(|link| link.sets_pace(now).then(|| link.credit()))
     }
 
     fn pace(&self, now: Duration) -> Pace {
-        let rate = self.of_quorum(|link| link.window.rate(), now);
+        let rate = self.of_quorum(|link| Some(link.window.rate(now)));
         let bytes = rate.unwrap_or(u64::MAX) / 1000 * PROPOSAL_MS;
         let ids = usize::try_from(bytes).unwrap_or(usize::MAX) / size_of::<TxId>();
         // In steps, so that the replica is not told of every change.

@@ -160,6 +160,24 @@ fn silent_peers_hold_nothing_back_for_long() {
 }
 
 #[test]
+fn proposals_are_small_while_the_links_do_not_answer() {
+    let mut scene = Scene::direct();
+    scene.acknowledge(&[2, 3, 4]);
+    let ids_max = |scene: &mut Scene| {
+        scene
+            .sender
+            .take_pace(scene.now)
+            .unwrap()
+            .proposal_transactions_max
+    };
+    assert!(ids_max(&mut scene) > 10_000);
+    scene.sender.record_proposal(10_000);
+    scene.advance(MS);
+    scene.advance(Duration::from_secs(4));
+    assert_eq!(ids_max(&mut scene), PROPOSAL_TRANSACTIONS_MIN);
+}
+
+#[test]
 fn a_peer_that_catches_up_gets_nothing_and_does_not_set_the_pace() {
     let mut scene = Scene::direct();
     for number in [3, 4] {

@@ -217,9 +217,12 @@ impl Window {
 
     /// The bytes that the link's queue passes in a second. It is far too high while nothing queues.
     #[expect(clippy::cast_possible_truncation, reason = "the cast saturates")]
-    pub(super) fn rate(&self) -> u64 {
+    pub(super) fn rate(&self, now: Duration) -> u64 {
+        // An acknowledgement that is overdue counts before it arrives.
+        let waited = now.saturating_sub(self.waits_since.unwrap_or(now));
+        let overdue = waited.saturating_sub(self.base.unwrap_or_default() + QUEUE_TARGET);
         // Until much has been sent, a few slow probes say more about the processor than the link.
         let bytes = self.queued_bytes + BYTES_AT_FIRST as f64;
-        (bytes / self.queued_seconds) as u64
+        (bytes / (self.queued_seconds + overdue.as_secs_f64())) as u64
     }
 }
