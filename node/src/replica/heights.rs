@@ -58,10 +58,13 @@ impl Replica {
         let has_just_finished = self.phase == HeightPhase::Finished;
         if has_just_finished {
             self.phase = HeightPhase::Pausing;
+            let height = self.next_height();
+            self.emit(Effect::SetTimer(Timer::Idle(height), self.config.idle));
             let for_report = self.pause_for_delayed_report();
             self.awaits_report = for_report.is_some();
-            let pause = for_report.map_or(self.config.idle, |pause| pause.min(self.config.idle));
-            self.emit(Effect::SetTimer(Timer::Idle(self.next_height()), pause));
+            if let Some(pause) = for_report {
+                self.emit(Effect::SetTimer(Timer::DelayedReport(height), pause));
+            }
         }
         if self.phase == HeightPhase::Pausing {
             let has_transactions = !self.awaits_report
@@ -73,7 +76,7 @@ impl Replica {
                 || early.is_some_and(|early| early.has_begun_elsewhere(set))
                 || self.block_sync.has_block(height)
                 || self.state.long_transaction().is_some()
-                || self.hurries_to_snapshot()
+                || !self.awaits_report && self.hurries_to_snapshot()
                 || self.startup.as_ref().is_some_and(|startup| startup.is_due);
             if work && has_just_finished && self.is_quorum_alone() {
                 // Otherwise this step would last for the whole backlog, with one time for all blocks.
@@ -87,7 +90,7 @@ impl Replica {
     }
 
     /// A picture closes after a number of blocks, and a long report needs seconds on a slow link.
-    /// So while one is on its way, each block waits longer than the last, about 11 s in all.
+    /// So while one is on its way, each block waits longer than the last, up to the pause of an idle chain.
     fn pause_for_delayed_report(&self) -> Option<Duration> {
         let delayed = &self.pacing.pace.delayed_senders;
         let picture = delayed.first().and_then(|_| self.state.pictures())?.newest;

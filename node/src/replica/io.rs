@@ -74,6 +74,8 @@ pub enum Timer {
     Consensus(TimerId),
     /// Ends the pause before this height.
     Idle(Height),
+    /// Lets transactions end that pause, although a report is still on its way.
+    DelayedReport(Height),
     /// Checks whether other nodes are ahead.
     BlockSync(Height),
     /// Asks the signer again for what it has not signed.

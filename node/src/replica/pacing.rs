@@ -7,7 +7,7 @@ use super::{
     Replica,
     io::{Effect, Now, Pace, Timer},
     mempool::Source,
-    message::NOTICE_IDS_MAX,
+    message::{NOTICE_IDS_MAX, REPEATED_BYTES_MAX},
 };
 use ledger::{hash::TxId, keys::PublicKey, transaction::VerifiedTransaction, units::Height};
 use std::{collections::VecDeque, time::Duration};
@@ -127,9 +127,18 @@ impl Replica {
         }
     }
 
+    /// What does not fit into one answer is announced again, so that the peer can ask for it.
     pub(crate) fn resend(&mut self, peer: PublicKey, ids: &[TxId]) {
-        let found = ids.iter().filter_map(|id| self.mempool.with_epoch(id));
-        let transactions = found.collect();
+        let mut transactions = Vec::new();
+        let mut bytes = 0;
+        for id in ids {
+            if bytes >= REPEATED_BYTES_MAX {
+                self.mempool.announce_soon(id);
+            } else if let Some((epoch, transaction)) = self.mempool.with_epoch(id) {
+                bytes += transaction.encoded_bytes();
+                transactions.push((epoch, transaction));
+            }
+        }
         self.emit(Effect::Resend { peer, transactions });
     }
 }

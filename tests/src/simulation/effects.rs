@@ -186,7 +186,7 @@ impl Simulation {
             } => self.gossip(node, transactions, epoch),
             Effect::Announce(pending) => {
                 self.remember_gossiped(pending.iter().map(|(_, one)| one));
-                self.update_sender(node, |sender, _| sender.announce(pending));
+                self.update_sender(node, |sender, now| sender.announce(pending, now));
             }
             Effect::Ask { peer, ids } => self.update_sender(node, |s, _| s.ask(&peer, ids)),
             Effect::Resend { peer, transactions } => {

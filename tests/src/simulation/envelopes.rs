@@ -49,7 +49,7 @@ impl Simulation {
         }
         for (peer, transmission) in outgoing.direct {
             for to in self.nodes_of(&[peer]) {
-                self.send_transmission(node, to, transmission.clone());
+                self.send(node, to, Packet::Envelopes(transmission.clone()));
             }
         }
         // Gossipsub takes these to all peers.
@@ -64,16 +64,6 @@ impl Simulation {
             }
         }
         result
-    }
-
-    /// A stream loses nothing, but its receiver may drop an envelope, or the ids in a notice.
-    fn send_transmission(&mut self, from: usize, to: usize, transmission: Transmission) {
-        match &transmission {
-            Transmission::Notice(notice) if notice.ids().is_empty() => {
-                self.send_reliably(from, to, Packet::Envelopes(transmission));
-            }
-            _ => self.send(from, to, Packet::Envelopes(transmission)),
-        }
     }
 
     /// Tells a replica what the links allow, until that no longer changes.

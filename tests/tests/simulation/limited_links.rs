@@ -34,7 +34,6 @@ fn run(world: World, load: Load) -> LoadReport {
     let origin = Origin::for_load(world.nodes, &client());
     let simulation = Simulation::start(world, origin).unwrap();
     let report = simulation.run_load(load).unwrap();
-    eprintln!("{report:?}"); // TMP
     assert!(report.is_complete, "{report:?}");
     assert!(report.gap_ms_max <= 3_000, "{report:?}");
     assert!(report.payment_ms_max <= 3_000, "{report:?}");

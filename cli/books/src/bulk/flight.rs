@@ -26,6 +26,8 @@ const WAIT_SECONDS_MAX: u64 = 3;
 const WAIT_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long nothing may advance before the next node is asked.
 const STALL_TIMEOUT: Duration = Duration::from_secs(10);
+/// The oldest transaction also gets the time that it needs at this rate between the nodes.
+const SLOW_BYTES_PER_MS: u64 = 80;
 
 pub(super) struct SentBatch {
     pub group: usize,
@@ -151,7 +153,9 @@ impl Bulk<'_> {
         let waiting_since = flight
             .advanced_at
             .max(flight.sent_at.unwrap_or(flight.advanced_at));
-        if waiting_since.elapsed() > STALL_TIMEOUT.min(self.payer.patience / 3) {
+        let bytes = flight.pending.front().map_or(0, |oldest| oldest.bytes);
+        let on_link = Duration::from_millis(bytes / SLOW_BYTES_PER_MS);
+        if waiting_since.elapsed() > STALL_TIMEOUT.min(self.payer.patience / 3) + on_link {
             return Err(trouble(node, "timeout", &answer.message));
         }
         // A node with too many waiting clients answers at once.

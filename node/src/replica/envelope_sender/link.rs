@@ -2,6 +2,7 @@
 
 use super::{
     GossipNotice, Transmission,
+    flag::Flag,
     log::{EnvelopeLog, SealedEnvelope},
     window::Window,
 };
@@ -32,11 +33,13 @@ pub(super) struct PacedLink {
     pub may_ask: bool,
     next_announcement: Duration,
     /// The peer is catching up, and wants no envelopes.
-    pub is_paused: bool,
+    pub paused: Flag,
     /// Whether this node has asked the peer for the same.
-    pub has_asked_to_pause: bool,
+    pub asked_to_pause: Flag,
     /// Whether the peer has said that transactions for this node wait there.
-    pub peer_has_backlog: bool,
+    pub peer_backlog: Flag,
+    /// Whether this node has said the same to the peer.
+    told_backlog: Flag,
     waiting_since: Option<Duration>,
     /// When the present backlog began, and when data last waited in it.
     backlog: Option<(Duration, Duration)>,
@@ -56,9 +59,10 @@ impl PacedLink {
             requested: VecDeque::new(),
             may_ask: false,
             next_announcement: now,
-            is_paused: false,
-            has_asked_to_pause: false,
-            peer_has_backlog: false,
+            paused: Flag::default(),
+            asked_to_pause: Flag::default(),
+            peer_backlog: Flag::default(),
+            told_backlog: Flag::default(),
             waiting_since: None,
             backlog: None,
         }
@@ -69,7 +73,7 @@ impl PacedLink {
     }
 
     pub(super) fn sets_pace(&self, now: Duration) -> bool {
-        !self.is_paused && !self.window.is_silent(now)
+        !self.paused.is_set() && !self.window.is_silent(now)
     }
 
     /// The position up to which this link can use envelopes: one window on its way, and one that
@@ -89,7 +93,7 @@ impl PacedLink {
 
     /// Whether all envelopes but the very newest are on their way.
     pub(super) fn keeps_up(&self, log: &EnvelopeLog) -> bool {
-        !self.is_paused && self.requested.is_empty() && !self.is_behind(log, u64::MAX)
+        !self.paused.is_set() && self.requested.is_empty() && !self.is_behind(log, u64::MAX)
     }
 
     pub(super) fn backlog_since(&self) -> Option<Duration> {
@@ -148,7 +152,9 @@ impl PacedLink {
         out: &mut Vec<(PublicKey, Transmission)>,
     ) {
         self.window.review(now);
-        self.skip_to(if self.is_paused {
+        self.paused.expire(now);
+        self.peer_backlog.expire(now);
+        self.skip_to(if self.paused.is_set() {
             log.end()
         } else {
             log.start()
@@ -245,7 +251,6 @@ impl PacedLink {
         now: Duration,
         out: &mut Vec<(PublicKey, Transmission)>,
     ) {
-        let had_backlog = self.backlog.is_some();
         self.waiting_since = is_waiting.then(|| self.waiting_since.unwrap_or(now));
         self.backlog = match (self.backlog, self.waiting_since) {
             (Some((began, _)), Some(_)) => Some((began, now)),
@@ -253,8 +258,9 @@ impl PacedLink {
             (None, Some(since)) if now >= since + BACKLOG_AFTER => Some((since, now)),
             (unchanged, _) => unchanged,
         };
-        if self.backlog.is_some() != had_backlog {
-            self.notify(GossipNotice::Backlog(!had_backlog), out);
+        let has_backlog = self.backlog.is_some();
+        if self.told_backlog.take_notice(has_backlog, now) {
+            self.notify(GossipNotice::Backlog(has_backlog), out);
         }
     }
 }

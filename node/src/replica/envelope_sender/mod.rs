@@ -17,9 +17,10 @@
 //!
 //! # Trust
 //! Acknowledgements are not verified. A peer that acknowledges too early makes others fetch
-//! transactions. One that is silent is left out of the quorum. If all are silent, each block adds
-//! to the credit. So no peer can keep a transaction out of the chain.
+//! transactions. One that is silent is left out of the quorum, and each block adds a little to the
+//! credit in any case. So no peer can keep a transaction out of the chain.
 
+mod flag;
 mod link;
 mod log;
 #[cfg(test)]
@@ -28,7 +29,7 @@ mod window;
 
 use super::{
     io::{Input, Pace},
-    message::{GossipNotice, PROPOSAL_TRANSACTIONS_MAX},
+    message::{GossipNotice, PROPOSAL_TRANSACTIONS_MAX, REPEATED_BYTES_MAX},
 };
 use ledger::{
     codec,
@@ -53,14 +54,14 @@ const COLLECT: Duration = Duration::from_millis(3);
 const CREDIT_STEP: u64 = window::BYTES_MIN * 3 / 4;
 /// What each block adds to the credit while no peer acknowledges anything.
 const CREDIT_PER_BLOCK: u64 = 64 << 10;
+/// Otherwise each block adds this for each millisecond since the last: less than any link carries.
+const CREDIT_PER_MS: u64 = 4;
 /// The ids of a proposal should reach a quorum in this time, well within the timeout of a round.
 const PROPOSAL_MS: u64 = 200;
 /// A proposal may always have this many ids. They take as long on the slowest supported link.
 const PROPOSAL_TRANSACTIONS_MIN: usize = 512;
 /// Peers that get a direct copy although they are neither validators nor configured: the oldest.
 const STRANGERS_MAX: usize = 32;
-/// The most bytes of transactions that are sent again at once, after the first one.
-const REPEATED_BYTES_MAX: u64 = 256 << 10;
 /// A link counts as saturated when it has had a backlog for this long.
 const SATURATED_AFTER: Duration = Duration::from_secs(3);
 
@@ -126,6 +127,9 @@ pub struct EnvelopeSender {
     next_seal: Duration,
     log: EnvelopeLog,
     credit: u64,
+    /// The credit that blocks have earned, whatever peers acknowledge, and the time of the last block.
+    credit_min: u64,
+    committed_at: Duration,
     /// What the replica has last been told.
     told: Option<Pace>,
     is_behind: bool,
@@ -150,6 +154,8 @@ impl EnvelopeSender {
             next_seal: Duration::ZERO,
             log: EnvelopeLog::default(),
             credit: 0,
+            credit_min: 0,
+            committed_at: Duration::ZERO,
             told: None,
             is_behind: true,
             outgoing: Outgoing::default(),
@@ -164,12 +170,18 @@ impl EnvelopeSender {
 
     /// Call this at the start and after each block. `own` is the address by which peers know this node.
     pub fn follow_chain(&mut self, own: Address, validators: &ValidatorSet, now: Duration) {
+        let since = now.saturating_sub(std::mem::replace(&mut self.committed_at, now));
         let is_known = |known: &(_, ValidatorSet)| known.0 == own && known.1 == *validators;
         if !self.validators.as_ref().is_some_and(is_known) {
             self.validators = Some((own, validators.clone()));
             self.choose_links(now);
-        } else if self.credit_of_peers(now).is_none() {
-            self.credit = self.credit.min(self.released()) + CREDIT_PER_BLOCK;
+        } else {
+            let since_ms = u64::try_from(since.as_millis()).unwrap_or(0);
+            let earned = match self.credit_of_peers(now) {
+                Some(_) => CREDIT_PER_BLOCK.min(CREDIT_PER_MS * since_ms),
+                None => CREDIT_PER_BLOCK,
+            };
+            self.credit_min = self.credit.max(self.credit_min).min(self.released()) + earned;
         }
     }
 
@@ -303,7 +315,7 @@ impl EnvelopeSender {
     }
 
     /// Tells peers the ids of transactions that were sent a while ago and are still pending.
-    pub fn announce(&mut self, transactions: Vec<(Height, VerifiedTransaction)>) {
+    pub fn announce(&mut self, transactions: Vec<(Height, VerifiedTransaction)>, now: Duration) {
         let ids: Vec<TxId> = transactions.iter().map(|(_, one)| one.id()).collect();
         for link in self.links.values_mut() {
             if link.keeps_up(&self.log) {
@@ -311,16 +323,15 @@ impl EnvelopeSender {
                 link.notify(GossipNotice::Have(ids.clone()), &mut self.outgoing.direct);
             }
         }
-        // A peer that has a transaction does not ask for it, but may have to relay it again.
-        let needs_relays = self.validators.as_ref().is_some_and(|(own, validators)| {
-            let reached = self
-                .links
-                .values()
-                .filter_map(|l| self.power_of(&l.address));
-            validators.get(own).is_none() && !validators.is_quorum(Power(reached.sum()))
-        });
-        let has_room = self.links.values().all(|l| l.backlog_since().is_none());
-        if (self.needs_gossipsub() || needs_relays) && has_room {
+        // Peers may ignore the announcements of a stranger, or have to relay its transactions again.
+        let is_validator = self
+            .validators
+            .as_ref()
+            .is_some_and(|(own, set)| set.get(own).is_some());
+        let has_room = |link: &PacedLink| u64::from(link.backlog_since().is_none());
+        let is_saturated =
+            self.of_quorum(|link| link.sets_pace(now).then(|| has_room(link))) == Some(0);
+        if (self.needs_gossipsub() || !is_validator) && !is_saturated {
             self.seal_again(transactions, true);
         }
     }
@@ -357,12 +368,12 @@ impl EnvelopeSender {
         let link = self.links.get_mut(&peer)?;
         match notice {
             GossipNotice::Pause(is_paused) => {
-                self.streams_opened += u64::from(link.is_paused && !is_paused);
-                link.is_paused = is_paused;
+                self.streams_opened += u64::from(link.paused.is_set() && !is_paused);
+                link.paused.record(is_paused, now);
                 None
             }
             GossipNotice::Backlog(has_backlog) => {
-                link.peer_has_backlog = has_backlog;
+                link.peer_backlog.record(has_backlog, now);
                 None
             }
             GossipNotice::Have(ids) => link
@@ -381,10 +392,11 @@ impl EnvelopeSender {
         }
         // Without peers, new transactions wait in the mempool.
         let unchanged = self.credit.min(self.released() + CREDIT_PER_BLOCK);
-        self.credit = self.credit_of_peers(now).unwrap_or(unchanged);
+        let of_peers = self.credit_of_peers(now).unwrap_or(unchanged);
+        self.credit = of_peers.max(self.credit_min);
         let out = &mut self.outgoing.direct;
         for link in self.links.values_mut() {
-            if std::mem::replace(&mut link.has_asked_to_pause, self.is_behind) != self.is_behind {
+            if link.asked_to_pause.take_notice(self.is_behind, now) {
                 link.notify(GossipNotice::Pause(self.is_behind), out);
             }
             link.send(&self.log, self.credit, &mut self.probes, now, out);
@@ -395,7 +407,7 @@ impl EnvelopeSender {
         std::mem::take(&mut self.outgoing)
     }
 
-    /// When to call [`Self::poll`] at the latest.
+    /// When to call [`Self::poll`] at the latest. Call it each second in any case.
     pub fn next_tick(&self) -> Option<Duration> {
         let seal = (!self.collected.is_empty()).then_some(self.next_seal);
         let links = self.links.values().filter_map(PacedLink::next_tick);
@@ -424,27 +436,22 @@ impl EnvelopeSender {
     }
 
     /// The highest `measure` that the links to a quorum reach. Without a quorum it is that of the
-    /// slowest validator, and without a validator that of the fastest peer, which may be a relay.
+    /// fastest peer, which may be a relay.
     fn of_quorum(&self, measure: impl Fn(&PacedLink) -> Option<u64>) -> Option<u64> {
         let (own, validators) = self.validators.as_ref()?;
-        let mut power = self.power_of(own).unwrap_or(0);
-        if validators.is_quorum(Power(power)) {
-            return Some(u64::MAX);
-        }
         let mut measures = self.measures(measure);
+        measures.retain(|(address, _)| address != own);
         measures.sort_by_key(|(_, value)| Reverse(*value));
-        let mut reached = measures.first()?.1;
-        for (address, value) in measures {
-            let Some(validator) = validators.get(&address).filter(|_| address != *own) else {
-                continue;
-            };
-            power += validator.power.0;
-            reached = value;
-            if validators.is_quorum(Power(power)) {
-                break;
-            }
-        }
-        Some(reached)
+        let mut power = 0;
+        let mut with_own = [(*own, u64::MAX)]
+            .into_iter()
+            .chain(measures.iter().copied());
+        let of_quorum = with_own.find(|(address, _)| {
+            power += self.power_of(address).unwrap_or(0);
+            validators.is_quorum(Power(power))
+        });
+        let (_, value) = of_quorum.or(measures.first().copied())?;
+        Some(value)
     }
 
     fn credit_of_peers(&self, now: Duration) -> Option<u64> {
@@ -458,7 +465,10 @@ impl EnvelopeSender {
         // In steps, so that the replica is not told of every change.
         let ids = ids.clamp(PROPOSAL_TRANSACTIONS_MIN, PROPOSAL_TRANSACTIONS_MAX);
         let step = ids.next_power_of_two() / 8;
-        let delayed = self.links.values().filter(|link| link.peer_has_backlog);
+        let delayed = self
+            .links
+            .values()
+            .filter(|link| link.peer_backlog.is_set());
         let delayed = delayed.map(|link| link.address);
         Pace {
             credit: self.credit,
@@ -489,7 +499,7 @@ impl EnvelopeSender {
 
     /// Whether a peer has said that transactions for this node wait there.
     pub fn expects_backlog(&self) -> bool {
-        self.links.values().any(|link| link.peer_has_backlog)
+        self.links.values().any(|link| link.peer_backlog.is_set())
     }
 
     /// The peers for which transactions have been waiting for seconds.

@@ -160,6 +160,39 @@ fn silent_peers_hold_nothing_back_for_long() {
 }
 
 #[test]
+fn peers_that_acknowledge_very_slowly_cannot_stop_the_credit() {
+    let mut scene = Scene::direct();
+    scene.add(100);
+    for _ in 0..30 {
+        scene.advance(1000 * MS);
+        for number in [2, 3, 4] {
+            let is_probe =
+                |(to, sent): &(_, _)| *to == peer(number) && matches!(sent, Transmission::Probe(_));
+            let oldest = scene.sent.iter().position(is_probe).unwrap();
+            if let (to, Transmission::Probe(probe)) = scene.sent.remove(oldest) {
+                scene.sender.acknowledge(&to, probe, scene.now);
+            }
+        }
+        scene
+            .sender
+            .follow_chain(key(1).address(), &validators(), scene.now);
+    }
+    assert!(scene.sender.take_pace(scene.now).unwrap().credit > 100_000);
+}
+
+#[test]
+fn a_pause_ends_if_the_peer_does_not_repeat_it() {
+    let mut scene = Scene::direct();
+    scene.acknowledge(&[2, 3, 4]);
+    scene
+        .sender
+        .receive(peer(2), GossipNotice::Pause(true), scene.now);
+    scene.advance(5000 * MS);
+    scene.add(1);
+    assert_eq!(scene.acknowledge(&[2, 3, 4]), [2, 3, 4]);
+}
+
+#[test]
 fn proposals_are_small_while_the_links_do_not_answer() {
     let mut scene = Scene::direct();
     scene.acknowledge(&[2, 3, 4]);
@@ -213,7 +246,7 @@ fn a_peer_gets_what_it_asks_for_once_for_each_announcement() {
     let want = GossipNotice::Want(vec![pending[0].1.id()]);
     let asks = |scene: &mut Scene| scene.sender.receive(peer(2), want.clone(), scene.now);
     assert!(asks(&mut scene).is_none());
-    scene.sender.announce(pending.clone());
+    scene.sender.announce(pending.clone(), scene.now);
     assert!(matches!(asks(&mut scene), Some(Input::Wanted { .. })));
     assert!(asks(&mut scene).is_none());
     scene.sender.resend(&peer(2), pending);

@@ -236,26 +236,34 @@ impl BlockSync {
         height: Height,
         validators: &ValidatorSet,
     ) -> Vec<(PublicKey, Request)> {
-        let mut requests = self.peers.values().filter_map(|peer| peer.request);
-        if requests.any(|request| request.turn == self.turn) || self.is_filled(1) {
-            return vec![];
-        }
         let (turn, best) = (self.turn, self.best);
         let wanted = self.first_missing(height);
         let has_it = |peer: &Peer| peer.height >= wanted && peer.request.is_none();
+        let is_validator = |peer: &Peer| validators.get(&peer.address).is_some();
+        let can_ask_validator = self.peers.values().any(|p| has_it(p) && is_validator(p));
+        // A stranger that sends slowly must not keep this node from asking a validator.
+        let is_awaited = |peer: &Peer| {
+            peer.request.is_some_and(|request| {
+                let is_patient =
+                    request.extensions == 0 || is_validator(peer) || !can_ask_validator;
+                request.turn == turn && request.height >= height && is_patient
+            })
+        };
+        if self.peers.values().any(is_awaited) || self.is_filled(1) {
+            return vec![];
+        }
         let mut free: Vec<(&PublicKey, &mut Peer)> = self.peers.iter_mut().collect();
         free.retain(|(_, peer)| has_it(peer));
         free.sort_by_key(|(key, peer)| {
             let rests_until = Some(peer.rests_until).filter(|until| *until > turn);
-            let is_validator = validators.get(&peer.address).is_some();
             let is_best = best == Some(**key);
             // Any peer can show a proven head that it got from others, so a proof alone counts less than being a validator.
-            let worth = (is_best, is_validator, peer.is_proven);
+            let worth = (is_best, is_validator(peer), peer.is_proven);
             (rests_until, Reverse(worth), peer.failures)
         });
-        let is_reliable = free.first().is_some_and(|(key, peer)| {
-            best == Some(**key) || validators.get(&peer.address).is_some()
-        });
+        let is_reliable = free
+            .first()
+            .is_some_and(|(key, peer)| best == Some(**key) || is_validator(peer));
         let count = if wanted > height || is_reliable {
             1
         } else {

@@ -51,6 +51,7 @@ impl Replica {
                 self.publish_late_report();
                 self.set_signer_timer();
             }
+            Timer::DelayedReport(height) => self.awaits_report &= height != self.next_height(),
             Timer::Fuel => self.has_fuel_timer = false,
             Timer::Announce => self.announce(),
             Timer::BlockTimeReached(block) => self.candidates.stop_withholding(&block),

@@ -120,6 +120,8 @@ impl Message {
 
 /// The most ids in a [`GossipNotice`].
 pub const NOTICE_IDS_MAX: usize = 1024;
+/// The bytes of transactions after which no further one is sent again at the same time.
+pub const REPEATED_BYTES_MAX: u64 = 256 << 10;
 
 /// What a node tells one peer about the gossip of transactions between them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

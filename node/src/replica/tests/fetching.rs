@@ -246,6 +246,22 @@ fn blocks_that_are_arriving_are_not_requested_again_unless_they_trickle() {
     assert_eq!(turns_until_another_is_asked(100_000), 25);
 }
 
+#[test]
+fn a_stranger_that_sends_blocks_slowly_does_not_keep_a_validator_from_being_asked() {
+    let [own, validator, ..] = keys();
+    let mut node = Node::start(&own);
+    let (peer, bytes) = (other_peer(200), 100_000);
+    node.claim(peer, 1_000_000);
+    assert_eq!(asked_for_blocks(&mut node), [(peer, 1, 8)]);
+    node.claim(validator.public_key(), 40);
+    node.step(Input::ReceivingBlocks { peer, bytes }, NOW);
+    end_turn(&mut node);
+    assert_eq!(
+        asked_for_blocks(&mut node),
+        [(validator.public_key(), 1, 8)]
+    );
+}
+
 /// The timers after which a block's transactions are requested, if so many bytes arrive before each.
 fn checks_until_requested(node: &mut Node, block: BlockHash, bytes: u64) -> usize {
     let is_request = |effect: &Effect| matches!(effect, Effect::FetchBodies { .. });

@@ -202,7 +202,7 @@ impl<'a> Health<'a> {
         if !names.is_empty() {
             let links = if names.len() == 1 { "link" } else { "links" };
             notices.push(format!(
-                "saturated {links} to {}: clients submit more than the bandwidth carries, so their transactions wait",
+                "saturated {links} to {}: this node's clients submit more than the bandwidth carries",
                 names.join(", ")
             ));
         }

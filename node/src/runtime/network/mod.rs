@@ -72,6 +72,7 @@ pub async fn serve(
                 let head = services.chain.head();
                 services.membership.check_age(head.map(|head| head.header.time));
                 services.network.withhold_addresses(services.is_far_behind());
+                services.ask_for_pause_if_behind();
                 let peers = services.network.peers().into_iter();
                 let connected: BTreeSet<Peer> = peers.map(|info| info.peer).collect();
                 services.heads.retain(&connected);

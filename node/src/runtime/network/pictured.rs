@@ -5,7 +5,10 @@
 
 use crate::{
     handle::TransactionStatus,
-    runtime::{lock, services::Services, transactions::pictured::CommittedReport},
+    runtime::{
+        services::{Services, download_deadline::DownloadDeadline},
+        transactions::pictured::CommittedReport,
+    },
     tasks::spawn_blocking,
 };
 use futures_util::{StreamExt, stream};
@@ -16,19 +19,11 @@ use ledger::{
     units::Height,
 };
 use p2p::{BODIES_ASKED_MAX, Peer, Request, Response};
-use std::{
-    collections::BTreeSet,
-    convert::Infallible,
-    sync::{Arc, Mutex},
-    time::Duration,
-};
-use tokio::time::{Instant, sleep, timeout_at};
+use std::{collections::BTreeSet, convert::Infallible, sync::Arc, time::Duration};
+use tokio::time::sleep;
 
 /// By then most transactions are in a block, and are neither fetched nor written.
 const CHECK_EVERY: Duration = Duration::from_millis(200);
-/// How long slow peers may delay the next reports, and what a kilobyte of their answers adds to that.
-const PAGE_TIMEOUT: Duration = Duration::from_secs(20);
-const TIME_PER_KIB: Duration = Duration::from_millis(32);
 /// How often a page's transactions are looked for while gossip has a backlog, and how often in a
 /// row none of them may have come.
 const AWAIT_GOSSIP_EVERY: Duration = Duration::from_secs(1);
@@ -140,12 +135,12 @@ async fn fetch_page(services: &Arc<Services>, report: Arc<CommittedReport>) -> O
         .network
         .peer_of(&report.0.signed().transaction.sender)?;
     let mut wanted = wanted_after_gossip(services, &report).await?;
-    let deadline = Mutex::new(Instant::now() + PAGE_TIMEOUT);
     let others = services.network.peers().into_iter().map(|info| info.peer);
     let others = others
         .filter(|peer| *peer != reporter)
         .take(OTHER_PEERS_MAX);
     for peer in Vec::from_iter([reporter].into_iter().chain(others)) {
+        let deadline = DownloadDeadline::from_now();
         while !wanted.is_empty()
             && let Some(found) = request(services, peer, &wanted, &deadline).await
             && keep_wanted(services, height, &mut wanted, found)
@@ -161,22 +156,11 @@ async fn request(
     services: &Services,
     peer: Peer,
     wanted: &BTreeSet<TxId>,
-    deadline: &Mutex<Instant>,
+    deadline: &DownloadDeadline,
 ) -> Option<Vec<VerifiedTransaction>> {
     let ids = wanted.iter().copied().take(BODIES_ASKED_MAX).collect();
-    let download = services
-        .network
-        .download(peer, Request::Bodies { ids }, |bytes| {
-            *lock(deadline) += TIME_PER_KIB * u32::try_from(bytes >> 10).unwrap_or(0);
-        });
-    let mut download = std::pin::pin!(download);
-    let answer = loop {
-        let until = Some(*lock(deadline)).filter(|until| *until > Instant::now())?;
-        if let Ok(answer) = timeout_at(until, &mut download).await {
-            break answer;
-        }
-    };
-    let Ok(Response::Bodies(bodies)) = answer else {
+    let answer = deadline.request(&services.network, peer, Request::Bodies { ids });
+    let Response::Bodies(bodies) = answer.await? else {
         return None;
     };
     let chain = services.id.chain_id;

@@ -93,7 +93,9 @@ impl EffectHandler {
                 transactions,
                 epoch,
             } => envelopes.update(|sender, now| sender.add(transactions, epoch, now)),
-            Effect::Announce(pending) => envelopes.update(|sender, _| sender.announce(pending)),
+            Effect::Announce(pending) => {
+                envelopes.update(|sender, now| sender.announce(pending, now))
+            }
             Effect::Ask { peer, ids } => envelopes.update(|sender, _| sender.ask(&peer, ids)),
             Effect::Resend { peer, transactions } => {
                 envelopes.update(|sender, _| sender.resend(&peer, transactions));

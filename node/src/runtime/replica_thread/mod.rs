@@ -115,7 +115,6 @@ impl ReplicaThread {
             return;
         }
         self.next_check = now + POLL_INTERVAL;
-        self.effects.services.ask_for_pause_if_behind();
         let stalled = self.effects.services.chain.stalled().is_some();
         let waiting = stalled.then(|| self.replica.waiting_for()).flatten();
         let handle = &self.effects.services.replica;

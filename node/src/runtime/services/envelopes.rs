@@ -80,6 +80,11 @@ impl Envelopes {
         self.read(|sender, _| Some(self.started + sender.next_tick()?))
     }
 
+    pub fn set_behind(&self, is_behind: bool) {
+        self.update(|sender, _| sender.set_behind(is_behind));
+        self.wake_replica();
+    }
+
     pub fn saturated_links(&self) -> Vec<PublicKey> {
         self.read(|sender, now| sender.saturated_links(now))
     }

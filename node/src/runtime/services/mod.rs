@@ -3,6 +3,7 @@
 
 pub mod banned_peers;
 pub mod directory;
+pub mod download_deadline;
 pub mod envelopes;
 pub mod identity;
 pub mod membership;
@@ -101,8 +102,7 @@ impl Services {
     /// Tells peers whether to send transactions. A node that catches up gets them in blocks.
     pub fn ask_for_pause_if_behind(&self) {
         let is_behind = self.progress().is_some();
-        self.envelopes
-            .update(|sender, _| sender.set_behind(is_behind));
+        self.envelopes.set_behind(is_behind);
     }
 
     /// The progress of this node while it fetches a snapshot, or is behind and executes blocks.

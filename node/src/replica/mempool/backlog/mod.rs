@@ -261,6 +261,17 @@ impl Mempool {
         Some((epoch, self.get(id)?.clone()))
     }
 
+    /// Announces a released transaction at the next tick.
+    pub(crate) fn announce_soon(&mut self, id: &TxId) {
+        let arrival = self.pending(id).map(|pending| pending.arrival);
+        if let Some((backlog, pending)) = arrival.and_then(|arrival| self.with_backlog(arrival))
+            && let Some(Announcement { due, pause }) = pending.announcement
+        {
+            backlog.announcements.remove(&(due, pending.arrival));
+            backlog.plan(pending, backlog.tick + 1, pause);
+        }
+    }
+
     /// Advances the timer by a tick, and returns up to `max` transactions that are due, with their
     /// epochs. The pause of each doubles. With `is_urgent`, all pauses end and begin at their shortest.
     pub fn take_due_announcements(

@@ -38,6 +38,8 @@ use tokio::{
 
 /// How long a peer may be silent before its request is given to the next one.
 const SILENCE_MAX: Duration = Duration::from_secs(2);
+/// A download of blocks that takes longer no longer explains why this node is behind.
+const USUAL_DOWNLOAD_MAX: Duration = Duration::from_secs(60);
 /// How much later than a proposal an envelope arrives that was sent before it.
 const GOSSIP_LAG: Duration = Duration::from_millis(2);
 /// The longest wait for envelopes that are being verified: a quarter of the wait for a proposal.
@@ -414,8 +416,11 @@ async fn request_blocks(
 ) -> Vec<(Arc<Block>, Certificate)> {
     let request = Request::Blocks { from, max };
     let key = fetcher.network.key_of(peer);
+    let asked_at = Instant::now();
     let download = fetcher.network.download(peer, request, |bytes| {
-        fetcher.replica.record_download();
+        if asked_at.elapsed() < USUAL_DOWNLOAD_MAX {
+            fetcher.replica.record_download();
+        }
         let bytes = bytes as u64;
         fetcher.pass_on(Input::ReceivingBlocks { peer: key, bytes });
     });

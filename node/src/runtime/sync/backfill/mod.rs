@@ -14,7 +14,11 @@ mod tests;
 
 mod plan;
 
-use crate::runtime::{monitoring::jobs::Job, services::Services, threads::background};
+use crate::runtime::{
+    monitoring::jobs::Job,
+    services::{Services, download_deadline::DownloadDeadline},
+    threads::background,
+};
 use ledger::{
     block::CommittedBlock,
     store::{Prepender, StoreError},
@@ -34,9 +38,6 @@ const POLL_INTERVAL: Duration = Duration::from_millis(300);
 /// The shortest and the longest pause between two requests.
 const PAUSE_MIN: Duration = Duration::from_millis(2);
 const PAUSE_MAX: Duration = Duration::from_secs(2);
-/// How long a peer may take to answer. The largest usual answer needs as long at 32 kB/s, and the
-/// network gives up a silent peer much sooner.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(200);
 /// The lowest priority: threads that vote, execute or answer clients go first.
 const NICENESS: i32 = 19;
 
@@ -142,15 +143,16 @@ impl Backfill {
         let network = self.services.network.clone();
         let stopping = &mut self.stopping;
         let answer = self.tokio.block_on(async {
+            let deadline = DownloadDeadline::from_now();
             tokio::select! {
-                answer = tokio::time::timeout(ANSWER_TIMEOUT, network.request(peer, request)) => answer.ok(),
+                answer = deadline.request(&network, peer, request) => answer,
                 _ = stopping.wait_for(|stopping| *stopping) => None,
             }
         });
         let now = Instant::now();
         plan.set_batch_bytes(network.batch_bytes());
         match answer {
-            Some(Ok(Response::Blocks(blocks))) => {
+            Some(Response::Blocks(blocks)) => {
                 let blocks: Vec<&[u8]> = blocks.iter().map(|b| b.0.as_slice()).collect();
                 if let Err(error) = plan.record_answer(block_request, &blocks, now) {
                     tracing::warn!(%peer, %error, "a peer sent a wrong block and is not asked for blocks again");
