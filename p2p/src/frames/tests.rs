@@ -204,7 +204,10 @@ async fn incomplete_requests_take_limited_memory_and_do_not_block_others() {
     let memory = RequestMemory::default();
     let read = |sent: Vec<u8>| {
         let memory = memory.clone();
-        async move { read_request(&mut Stalled(Cursor::new(sent)), &memory, TIMEOUT).await }
+        // Otherwise tokio makes this task yield after 128 cancellations.
+        tokio::task::unconstrained(async move {
+            read_request(&mut Stalled(Cursor::new(sent)), &memory, TIMEOUT).await
+        })
     };
     let mut cut_short = REQUEST_BYTES_MAX.to_be_bytes().to_vec();
     cut_short.resize(3 + REQUEST_BYTES_MAX as usize, 7);

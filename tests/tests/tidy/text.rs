@@ -52,6 +52,10 @@ fn every_file_says_what_it_is() {
 fn no_test_sleeps_to_let_something_happen() {
     let allowed = [
         (
+            "cli/client/src/tests/slow_links.rs",
+            "the pauses are the slow link",
+        ),
+        (
             "node/src/api/tests/bounds.rs",
             "tokio's clock is paused: time itself is what is tested",
         ),

@@ -1,6 +1,5 @@
 //! The pending transactions of one account, in the order of their nonces.
 
-use super::backlog::Announcement;
 use ledger::{
     transaction::VerifiedTransaction,
     units::{Height, Nonce},
@@ -13,6 +12,13 @@ pub(super) struct Queue {
     /// The first missing nonce. Everything between the account's own nonce and this one is ready.
     pub(super) next: Nonce,
     pub(super) pending: BTreeMap<Nonce, PendingTransaction>,
+}
+
+/// When a released transaction is announced next, and the pause after that, in ticks.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Announcement {
+    pub(super) due: u64,
+    pub(super) pause: u64,
 }
 
 #[derive(Debug)]

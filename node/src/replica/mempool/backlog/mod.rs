@@ -9,7 +9,10 @@
 //! Otherwise its turn goes to the oldest, which may be the one that funds it. Transactions from before
 //! a restart or a restore overtake none.
 
-use super::{Mempool, Source, queue::PendingTransaction};
+use super::{
+    Mempool, Source,
+    queue::{Announcement, PendingTransaction},
+};
 use crate::digest_map::DigestMap;
 use ledger::{
     hash::{Address, TxId},
@@ -25,13 +28,6 @@ const SHORT_BYTES_MAX: u64 = 64 << 10;
 const DRY_RUN_BYTES_MIN: u64 = 16 << 10;
 /// The longest pause between two announcements of a transaction, in ticks of their timer.
 const PAUSE_TICKS_MAX: u64 = 8;
-
-/// When a released transaction is announced next, and the pause after that, in ticks.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Announcement {
-    due: u64,
-    pause: u64,
-}
 
 #[derive(Debug, Default)]
 pub(super) struct Backlog {
