@@ -261,12 +261,14 @@ fn a_link_is_saturated_while_transactions_wait_for_it() {
     scene.acknowledge(&[2, 3, 4]);
     scene.add(200);
     for _ in 0..12 {
+        let on_the_link = std::mem::take(&mut scene.sent);
         scene.advance(300 * MS);
-        for (to, transmission) in std::mem::take(&mut scene.sent) {
+        for (to, transmission) in on_the_link {
             if let Transmission::Probe(probe) = transmission {
                 scene.sender.acknowledge(&to, probe, scene.now);
             }
         }
+        scene.advance(MS);
     }
     assert_eq!(scene.sender.saturated_links(scene.now).len(), 3);
     let pace = scene.sender.take_pace(scene.now).unwrap();

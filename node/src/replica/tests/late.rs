@@ -198,7 +198,7 @@ fn the_sender_of_a_batch_is_asked_again_until_it_has_at_most_one_block() {
 fn a_peer_that_lacks_a_block_loses_its_place_only_if_it_claimed_to_have_it() {
     let (others, _) = three_blocks();
     let [sender, other, ..] = keys().map(|key| key.public_key());
-    for (claimed, order) in [(2, [sender, other]), (3, [other, sender])] {
+    for (claimed, next) in [(2, sender), (3, other)] {
         let mut node = Node::start(&keys()[3]);
         node.claim(sender, claimed);
         assert_eq!(requested(&mut node), [1]);
@@ -212,6 +212,6 @@ fn a_peer_that_lacks_a_block_loses_its_place_only_if_it_claimed_to_have_it() {
             Effect::FetchBlocks { from, .. } => Some(*from),
             _ => None,
         });
-        assert_eq!(asked.collect::<Vec<_>>(), order, "it claimed {claimed}");
+        assert_eq!(asked.collect::<Vec<_>>(), [next], "it claimed {claimed}");
     }
 }
