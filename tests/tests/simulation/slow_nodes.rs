@@ -101,10 +101,11 @@ fn neither_a_dead_proposer_nor_a_long_distance_makes_blocks_smaller() {
 
 #[test]
 fn blocks_go_on_after_a_proposer_has_filled_one_with_cold_reads() {
-    // Reads cost the first node nothing, so it takes all that waits.
+    // Reads cost the first node nothing, so it takes all that its links allow. For 500 transactions,
+    // the others need five times the timeout.
     let report = commit(world(3, COLD), NEWEST, 1_000, 12);
     assert!(
-        report.largest_block > 800 && report.executing_ms > 3 * 3_000,
+        report.largest_block > 500 && report.executing_ms > 3 * 3_000,
         "{report:?}"
     );
 }
