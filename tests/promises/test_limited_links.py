@@ -10,6 +10,7 @@ from harness.cluster import ROW_BYTES, cluster, random_rows
 from harness.program import binary, eventually
 
 MBIT = 10
+SLOW_MBIT = 2
 # The first validator's uplink needs 7 s for them.
 ROWS = 3000
 # The traffic divided by the minimum, in which each byte reaches each node once. The bound leaves room
@@ -23,6 +24,25 @@ class LimitedLinks(unittest.TestCase):
             nodes.start_validators(uplink_mbit=MBIT)
             self.import_beside_payments(nodes)
             self.join(nodes)
+
+    def test_a_saturated_link_is_a_notice_while_it_lasts(self):
+        with cluster(binary()) as nodes, ThreadPoolExecutor() as pool:
+            nodes.start_validators(uplink_mbit=SLOW_MBIT)
+            sender = nodes.validators[0]
+            importing = pool.submit(nodes.import_rows, random_rows(ROWS))
+
+            def notices():
+                # The command must succeed.
+                return nodes("status")["nodes"][0]["notices"]
+
+            eventually("a link is saturated", notices)
+            self.assertIn("saturated link", notices()[0])
+            self.assertEqual(nodes.status()["problems"], [])
+            _, metrics = nodes.client.get(nodes.url(sender) + "/metrics")
+            self.assertRegex(metrics, r"(?m)^tintype_links_saturated [1-3]$")
+            sender.uplink.limit(None)
+            self.assertEqual(importing.result()["done"], ROWS)
+            eventually("the notice is gone", lambda: not notices())
 
     def import_beside_payments(self, nodes):
         rows = random_rows(ROWS)
