@@ -11,6 +11,7 @@ use crate::{
     metrics::Counters,
     origin::Origin,
     peer::{Peer, PeerInfo},
+    shaping::ShapingRules,
 };
 use ledger::keys::PublicKey;
 use libp2p::Multiaddr;
@@ -41,6 +42,10 @@ pub(crate) enum Command {
         peer: Peer,
         request: EncodedRequest,
         done: oneshot::Sender<Result<Vec<u8>, RequestError>>,
+    },
+    Shape {
+        rules: ShapingRules,
+        done: oneshot::Sender<()>,
     },
     Stop {
         done: oneshot::Sender<()>,

@@ -1,6 +1,6 @@
 //! The configuration of the network.
 
-use crate::versions::Software;
+use crate::{shaping::ShapingRules, versions::Software};
 use ledger::{
     hash::ChainId,
     keys::{PublicKey, SecretKey},
@@ -35,6 +35,8 @@ pub struct Config {
     pub discovers: bool,
     /// The first argument of [`crate::Network::admit`]. It counts before any port is open.
     pub admitted: Option<Vec<PublicKey>>,
+    /// The first argument of [`crate::Network::shape`]. It applies before any port is open.
+    pub shaping: ShapingRules,
     /// What this node tells its peers about its program.
     pub software: Software,
     pub limits: Limits,
@@ -54,6 +56,7 @@ impl Config {
             has_direct_streams: false,
             discovers: true,
             admitted: None,
+            shaping: ShapingRules::default(),
             software: Software::default(),
             limits: Limits::default(),
         }

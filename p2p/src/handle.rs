@@ -13,6 +13,7 @@ use crate::{
     lock,
     messages::{WireRequest, WireResponse},
     metrics::{add, add_bytes},
+    shaping::ShapingRules,
     task,
 };
 use ledger::{codec, keys::PublicKey};
@@ -132,6 +133,14 @@ impl Network {
     /// and are disconnected within a second.
     pub fn admit(&self, keys: Option<&[PublicKey]>) {
         self.0.shared.admission.set(keys);
+    }
+
+    /// Replaces the faults of this node's links, and returns when the new ones apply.
+    pub async fn shape(&self, rules: ShapingRules) {
+        let (done, applied) = oneshot::channel();
+        // Both fail only if the network has stopped, and so has no links.
+        let _ = self.0.commands.send(Command::Shape { rules, done }).await;
+        let _ = applied.await;
     }
 
     /// Whether configured peers are dialled although they are not admitted, because the list may be

@@ -31,6 +31,7 @@
 //!   A peer that has moved is dialled at its new address, and a host with a new key under that key.
 //! - **Admission.** [`Network::admit`] closes the network to all but some keys. Others are neither
 //!   accepted nor dialled, and get no address.
+//! - **Shaping.** [`Network::shape`] cuts, delays and rate-limits links, for testnets.
 //!
 //! # Trust model
 //! The local node, its configuration and the transport's cryptography are trusted. Peers are not:
@@ -73,6 +74,7 @@ mod origin;
 mod peer;
 mod request_memory;
 mod secure_stream;
+mod shaping;
 mod short_queue;
 mod stale_connections;
 mod task;
@@ -99,6 +101,7 @@ pub use messages::{
 pub use metrics::Metrics;
 pub use peer::{Peer, PeerInfo, can_advertise, ip, with_ip, without_identity};
 pub use secure_stream::SecureStream;
+pub use shaping::{LinkCut, LinkShape, ShapingRules};
 pub use versions::{
     JOINING_VERSION, PACING_VERSION, PROTOCOL_VERSION, PROTOCOL_VERSIONS, Software,
 };

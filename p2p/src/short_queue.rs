@@ -4,7 +4,9 @@
 //! and the kernel several megabytes, which take many seconds on a slow link. So the socket accepts
 //! data only while little is unsent, and Noise only while the socket does.
 
+use crate::shaping::{ShapedStream, Shaper};
 use libp2p::{
+    PeerId,
     core::upgrade::{InboundConnectionUpgrade, OutboundConnectionUpgrade, UpgradeInfo},
     futures::{AsyncRead, AsyncWrite},
 };
@@ -29,20 +31,24 @@ pub(crate) fn limit_unsent(stream: &tokio::net::TcpStream) {
 #[cfg(not(target_os = "linux"))]
 pub(crate) fn limit_unsent(_: &tokio::net::TcpStream) {}
 
-/// A multiplexer that writes through a [`ShortQueue`].
+/// A multiplexer that writes through a [`ShortQueue`] to the shaped link of a peer.
 #[derive(Clone)]
-pub(crate) struct WithShortQueue<U>(pub U);
+pub(crate) struct WithShortQueue<U> {
+    pub multiplexer: U,
+    pub peer: PeerId,
+    pub shaper: Shaper,
+}
 
 impl<U: UpgradeInfo> UpgradeInfo for WithShortQueue<U> {
     type Info = U::Info;
     type InfoIter = U::InfoIter;
 
     fn protocol_info(&self) -> Self::InfoIter {
-        self.0.protocol_info()
+        self.multiplexer.protocol_info()
     }
 }
 
-impl<C, U: InboundConnectionUpgrade<ShortQueue<C>>> InboundConnectionUpgrade<C>
+impl<C, U: InboundConnectionUpgrade<ShortQueue<ShapedStream<C>>>> InboundConnectionUpgrade<C>
     for WithShortQueue<U>
 {
     type Output = U::Output;
@@ -50,11 +56,13 @@ impl<C, U: InboundConnectionUpgrade<ShortQueue<C>>> InboundConnectionUpgrade<C>
     type Future = U::Future;
 
     fn upgrade_inbound(self, connection: C, info: Self::Info) -> Self::Future {
-        self.0.upgrade_inbound(ShortQueue::new(connection), info)
+        let connection = ShapedStream::new(connection, self.peer, self.shaper);
+        self.multiplexer
+            .upgrade_inbound(ShortQueue::new(connection), info)
     }
 }
 
-impl<C, U: OutboundConnectionUpgrade<ShortQueue<C>>> OutboundConnectionUpgrade<C>
+impl<C, U: OutboundConnectionUpgrade<ShortQueue<ShapedStream<C>>>> OutboundConnectionUpgrade<C>
     for WithShortQueue<U>
 {
     type Output = U::Output;
@@ -62,7 +70,9 @@ impl<C, U: OutboundConnectionUpgrade<ShortQueue<C>>> OutboundConnectionUpgrade<C
     type Future = U::Future;
 
     fn upgrade_outbound(self, connection: C, info: Self::Info) -> Self::Future {
-        self.0.upgrade_outbound(ShortQueue::new(connection), info)
+        let connection = ShapedStream::new(connection, self.peer, self.shaper);
+        self.multiplexer
+            .upgrade_outbound(ShortQueue::new(connection), info)
     }
 }
 

@@ -8,12 +8,13 @@ use crate::{
     backlog::Backlogs,
     batching::Crowd,
     layer::Layer,
+    shaping::{LinkCut, Shaper},
     short_queue::{WithShortQueue, limit_unsent},
     throttle::Throttle,
 };
 use libp2p::{
     PeerId, Transport,
-    core::{muxing::StreamMuxerBox, transport::Boxed, upgrade::Version},
+    core::{ConnectedPoint, muxing::StreamMuxerBox, transport::Boxed, upgrade::Version},
     identity::Keypair,
     noise,
     tcp::{self, tokio::TcpStream},
@@ -42,6 +43,7 @@ pub(crate) struct FlowControl {
     /// Who gets messages in batches.
     pub(crate) crowd: Crowd,
     pub(crate) admission: Admission,
+    pub(crate) shaper: Shaper,
 }
 
 pub(crate) fn new(
@@ -51,11 +53,23 @@ pub(crate) fn new(
     let mut multiplexer = yamux::Config::default();
     multiplexer.set_max_num_streams(STREAMS_MAX);
     let admission = flow.admission.clone();
+    let shaper = flow.shaper.clone();
+    let upgrade = move |peer: &PeerId, _: &ConnectedPoint| WithShortQueue {
+        multiplexer,
+        peer: *peer,
+        shaper,
+    };
+    let shaper = flow.shaper.clone();
     Ok(tcp_transport()
         .upgrade(Version::V1Lazy)
         .authenticate(noise::Config::new(keypair)?)
-        .multiplex(WithShortQueue(multiplexer))
+        .multiplex_ext(upgrade)
         .and_then(move |(peer, muxer), endpoint| async move {
+            if shaper.cut(&peer) == Some(LinkCut::Both) {
+                return Err(io::Error::other(
+                    "a partition of the testnet cuts this link",
+                ));
+            }
             let muxer = StreamMuxerBox::new(muxer);
             match endpoint.is_dialer() || admission.admits(&peer) {
                 true => Ok((peer, muxer)),

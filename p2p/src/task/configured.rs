@@ -138,6 +138,14 @@ impl Configured {
         }
     }
 
+    /// Makes the next dial of each address due now.
+    pub(super) fn reset_backoff(&mut self, now: Instant) {
+        for target in self.targets.values_mut() {
+            target.schedule.attempts = 0;
+            target.schedule.next_try = target.schedule.next_try.map(|_| now);
+        }
+    }
+
     /// The peer is soon dialled again.
     pub(super) fn on_disconnected(&mut self, peer: PeerId, backoff: Backoff, now: Instant) {
         for schedule in self.schedules_of(peer) {

@@ -237,7 +237,7 @@ impl Task {
     /// Passes a message to the node. Returns false if the message must be dropped.
     fn deliver(&mut self, source: PeerId, id: GossipId, mut data: Vec<u8>) -> bool {
         add(&self.shared.counters.gossip_in_messages, 1);
-        if self.count_frame(source) != Pace::Fine {
+        if self.drops_messages_from(&source) || self.count_frame(source) != Pace::Fine {
             return false;
         }
         let Some(from) = self.announce(source) else {

@@ -19,6 +19,7 @@ use crate::{
     faults::Faults,
     gossip::{Channel, GossipLimiter, Verdict},
     metrics::{add, add_bytes, set},
+    shaping::{LinkCut, ShapingRules},
     transport::FlowControl,
 };
 use advertising::Advertised;
@@ -94,6 +95,7 @@ pub(crate) async fn start(
         admission: shared.admission.clone(),
         ..FlowControl::default()
     };
+    flow.shaper.replace(config.shaping.clone());
     let mut swarm = behaviour::swarm(&config, &flow)?;
     let mut pending = HashMap::new();
     for address in &config.listen {
@@ -254,8 +256,29 @@ impl Task {
                 request,
                 done,
             } => self.ask(peer.id(), request, done),
+            Command::Shape { rules, done } => {
+                self.shape(rules);
+                let _ = done.send(());
+            }
             Command::Stop { .. } => {}
         }
+    }
+
+    fn shape(&mut self, rules: ShapingRules) {
+        let previous = self.flow.shaper.replace(rules);
+        let peers: Vec<PeerId> = self.swarm.connected_peers().copied().collect();
+        for peer in peers {
+            // A peer repeats what it has sent on a direct stream only after a reconnection.
+            let has_lost_messages = previous.shape_of(&peer).cut == Some(LinkCut::Incoming);
+            if has_lost_messages && !self.drops_messages_from(&peer) {
+                self.disconnect(peer);
+            }
+        }
+        self.dialing.configured.reset_backoff(Instant::now());
+    }
+
+    fn drops_messages_from(&self, peer: &PeerId) -> bool {
+        self.flow.shaper.cut(peer) == Some(LinkCut::Incoming)
     }
 
     fn on_tick(&mut self, now: Instant) {

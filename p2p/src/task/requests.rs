@@ -218,7 +218,12 @@ impl Task {
                     response,
                 } => {
                     if let Some(outgoing) = self.requests.outgoing.remove(&request_id) {
-                        self.finish(outgoing.requester, peer, Ok(response));
+                        let result = if self.drops_messages_from(&peer) {
+                            Err(RequestError::Timeout)
+                        } else {
+                            Ok(response)
+                        };
+                        self.finish(outgoing.requester, peer, result);
                     }
                 }
             },
@@ -254,7 +259,10 @@ impl Task {
         let Some(from) = self.announce(id) else {
             return refused(self);
         };
-        if !self.requests.has_room_for(&id) || !self.shared.admission.admits(&id) {
+        if !self.requests.has_room_for(&id)
+            || !self.shared.admission.admits(&id)
+            || self.drops_messages_from(&id)
+        {
             return refused(self);
         }
         let (request, bytes_wanted) = match codec::decode(bytes, bytes.len()) {
