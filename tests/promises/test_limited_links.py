@@ -7,6 +7,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from harness.cluster import ROW_BYTES, cluster, random_rows
+from harness.hosts import second_site
 from harness.program import binary, eventually
 
 MBIT = 10
@@ -43,6 +44,24 @@ class LimitedLinks(unittest.TestCase):
             sender.uplink.limit(None)
             self.assertEqual(importing.result()["done"], ROWS)
             eventually("the notice is gone", lambda: not notices())
+
+    def test_a_partition_in_the_kernel_stalls_the_chain_until_it_ends(self):
+        with cluster(binary()) as nodes:
+            links = second_site(nodes.validators[2:])
+            nodes.start_validators(uplink_mbit=None)
+            for link in links:
+                link.cut()
+            sent = nodes("tx transfer bob alice 1 --no-wait")
+            eventually("the chain is stalled", lambda: nodes.status()["stands_still_seconds"])
+            self.assertEqual(nodes.get(f"/v1/transactions/{sent['id']}")["status"], "pending")
+            self.assertIsNone(nodes.status()["faults"])
+            for link in links:
+                link.limit(None)
+            eventually(
+                "the other site has committed the payment",
+                lambda: nodes.get(f"/v1/transactions/{sent['id']}", nodes.validators[3])["status"] == "committed",
+            )
+            self.assertTrue(nodes("verify roots", nodes.validators)["agree"])
 
     def import_beside_payments(self, nodes):
         rows = random_rows(ROWS)

@@ -179,6 +179,11 @@ testnet resume node2
 testnet kill node2
 testnet start node2
 testnet resync node2
+testnet diverge node2
+testnet restart node2
+testnet partition node2
+testnet link node2 --delay 5ms --rate 50mbit
+testnet heal
 testnet stop node2
 snapshot take --local
 testnet save copy

@@ -1,4 +1,4 @@
-"""Steps in which disks are lost, fill up or change bytes, and in which links are cut.
+"""Steps in which disks are lost, fill up or change bytes.
 
 Each ends its outside cause, and leaves the rest to the printed remedies.
 """
@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from certified import records_of
-from harness.faults import cut_off, full_disk
+from harness.faults import full_disk
 from harness.scene import flip_bits
 from nodes import Network, Node, succeed
 from operating import forget_accepted, heal_all
@@ -171,17 +171,4 @@ def fill_disk(world: World) -> None:
         carry_on(world)
     # A node that has failed takes a moment to end.
     time.sleep(1)
-    recover(Operator(world), world.chain.height)
-
-
-@step(0.8, lambda world: world.is_calm() and len(world.net.nodes) > 1)
-def partition(world: World) -> None:
-    """One node or two reach only their clients."""
-    nodes = world.random.sample(world.net.nodes, world.random.choice((1, 2)))
-    world.note(f"cut off {', '.join(node.name for node in nodes)}")
-    with cut_off(world.program.env, [node.folder for node in nodes]):
-        send_a_burst(world, takes_snapshot=False)
-        for node in nodes:
-            node.state = "cut off"
-        carry_on(world)
     recover(Operator(world), world.chain.height)

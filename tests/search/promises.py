@@ -28,6 +28,7 @@ class Promise(Enum):
     TOKEN = "A token allows its scope, until it is removed"
     KEY = "A replaced key signs nothing"
     REMEDY = "A node that stands says how to go on"
+    FAULT = "An injected fault is in effect when its command returns"
     HEALTH = "`status` and `doctor` fail when an operator is needed"
 
 

@@ -17,9 +17,9 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
-import disasters  # noqa: F401
 import going_back  # noqa: F401
 import guest_validators  # noqa: F401
+import injected_faults  # noqa: F401
 import invoices  # noqa: F401
 import lists  # noqa: F401
 import restoring  # noqa: F401

@@ -16,6 +16,8 @@ SHELLS = ("bash", "zsh")
 # A block that begins with ```sh exit=N must end with this exit code.
 BLOCK = re.compile(r"^```sh(?: exit=(\d+))?\n(.*?)^```", re.MULTILINE | re.DOTALL)
 PAGE_SECONDS_MAX = 300
+# What the text of a page says that its commands print.
+RESULTS = {"docs/tour.md": ("no block becomes final", "has diverged", "1 from node3", "balance     1,000,007")}
 
 
 def script_of(page):
@@ -46,6 +48,9 @@ def paste(shell, page):
             done = reader.execute("-eux -o pipefail script", input=b"", stdout=log, stderr=log)
         last_lines = "\n".join((folder / "log").read_text().splitlines()[-40:])
         assert done.returncode == 0, f"a command of {page} failed in {shell}:\n{last_lines}"
+        printed = (folder / "log").read_text()
+        missing = [result for result in RESULTS.get(page, ()) if result not in printed]
+        assert not missing, f"{page} does not print {missing} in {shell}"
 
 
 class Tour(unittest.TestCase):

@@ -2,6 +2,7 @@
 
 mod groups;
 mod numbers;
+mod suggestions;
 
 use crate::{
     commands::Command,
@@ -115,7 +116,9 @@ impl Cli {
         let mut command =
             numbers::with_grouped_digits(command).mut_arg("node", |arg| arg.value_parser(collect));
         let words: Vec<OsString> = words.into_iter().map(Into::into).collect();
-        let matches = command.try_get_matches_from_mut(&words)?;
+        let matches = command
+            .try_get_matches_from_mut(&words)
+            .map_err(|error| suggestions::with_nested_commands(error, &command))?;
         let cli = Self::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
         let mut node = std::mem::take(&mut *nodes.lock().unwrap_or_else(PoisonError::into_inner));
         // It parses those of a subcommand first, but the order is that of preference.

@@ -123,3 +123,16 @@ fn the_help_has_each_command_under_one_task() {
     all.sort_unstable();
     assert_eq!(listed, all);
 }
+
+#[test]
+fn an_unknown_command_suggests_nested_ones_and_synonyms() {
+    for (typed, suggested) in [
+        ("tintype transfer alice bob 5", "tintype tx transfer"),
+        ("tintype balance bob", "tintype query account"),
+        ("tintype query balance bob", "tintype query account"),
+        ("tintype heal", "tintype testnet heal"),
+    ] {
+        let error = Cli::read(typed.split(' ')).unwrap_err().to_string();
+        assert!(error.contains(suggested), "{error}");
+    }
+}

@@ -3,7 +3,7 @@
 use crate::{
     failure::{Exit, Failure, Result},
     names::Names,
-    nodes::{context::Context, proofs::proof_checker},
+    nodes::{Selection, context::Context, proofs::proof_checker},
     output::table::short,
     text::differences::Differences,
 };
@@ -96,8 +96,13 @@ pub fn run(context: &Context, args: &DiffArgs) -> Result {
     let failure = match compared {
         Ok(()) => {
             context.out.text(&report.text());
-            Failure::new(Exit::Disagreement, "states_differ", differ)
-                .help("check the blocks of the wrong node with `tintype verify ledger NAME` on its host, then restart it to rebuild its state")
+            let wrong = match report.certified {
+                Some(root) if root == old => &report.right.name,
+                Some(root) if root == new => &report.left.name,
+                _ => "the wrong node",
+            };
+            let help = Selection::of(&context.dir, &[first, second])?.repair_advice(wrong);
+            Failure::new(Exit::Disagreement, "states_differ", differ).help(help)
         }
         Err(failure) if failure.code == "pruned" => {
             let message = format!(

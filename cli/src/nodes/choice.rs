@@ -3,7 +3,7 @@
 use super::{KnownNode, LOCAL_TIMEOUT, Selection, chain_of, other_chain_text};
 use crate::{
     failure::{Exit, Failure, Result},
-    testnet::Testnet,
+    testnet::{Testnet, separates},
 };
 use client::{Client, Readiness};
 use ledger::{hash::ChainId, units::Height};
@@ -102,7 +102,8 @@ impl Selection {
             return Ok(vec![node.client()?]);
         }
         if !self.has_remotes() {
-            let running: Vec<Client> = self.nodes.iter().flat_map(KnownNode::client).collect();
+            let mut running: Vec<Client> = self.nodes.iter().flat_map(KnownNode::client).collect();
+            self.prefer_largest_group(&mut running);
             return Some(running)
                 .filter(|running| !running.is_empty())
                 .ok_or_else(|| self.none_running());
@@ -111,6 +112,18 @@ impl Selection {
         let mut answering = self.of_one_chain(chain_of(&self.dir)?, &probes)?;
         answering.sort_by_key(|probe| probe.readiness);
         Ok(answering.iter().map(|probe| probe.client.clone()).collect())
+    }
+
+    /// A node that a partition has just cut off calls itself synced for a few more seconds.
+    fn prefer_largest_group(&self, clients: &mut [Client]) {
+        let partition = Testnet::at(&self.dir).partition();
+        if let Some(partition) = partition.filter(|_| !self.is_given) {
+            clients.sort_by_key(|client| {
+                let is_cut =
+                    |other: &&KnownNode| separates(&partition, client.name(), other.name());
+                self.nodes.iter().filter(is_cut).count()
+            });
+        }
     }
 
     pub(super) fn start_probes(&self) -> Receiver<(usize, Result<NodeProbe>)> {

@@ -169,6 +169,18 @@ impl Selection {
         self
     }
 
+    /// Says how to repair the node with this name, whose state has diverged.
+    pub fn repair_advice(&self, name: &str) -> String {
+        match self.nodes.iter().find(|node| node.name() == name) {
+            Some(KnownNode::OfTestnet(_)) => {
+                format!("rebuild the state of {name} with `tintype testnet restart {name}`")
+            }
+            _ => format!(
+                "check the blocks of {name} with `tintype verify ledger` on its host, and restart it to rebuild its state"
+            ),
+        }
+    }
+
     pub fn has_remotes(&self) -> bool {
         self.nodes.iter().any(|node| node.member().is_none())
     }

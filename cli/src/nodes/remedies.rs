@@ -3,6 +3,7 @@
 //! Of a node's answer, only the kind and its typed arguments are used. So another host can choose
 //! among these commands, but cannot put words into one.
 
+use super::KnownNode;
 use crate::{failure::Failure, testnet::Testnet};
 use client::api::{Remedy, RemedyKind as Kind, RemedyValidator};
 use ledger::store::volume;
@@ -44,6 +45,14 @@ impl NodePlace {
         match dir.testnet_file().exists() && dir.path().parent().is_some_and(has_home) {
             true => Self::in_testnet(dir),
             false => Self::Folder(dir.clone()),
+        }
+    }
+
+    pub fn of_known(node: &KnownNode) -> Self {
+        match node {
+            KnownNode::OfTestnet(member) => Self::in_testnet(&member.dir),
+            KnownNode::Own(member) => Self::of(&member.dir),
+            KnownNode::Remote(_) | KnownNode::Found(_) => Self::Remote,
         }
     }
 
@@ -125,13 +134,16 @@ impl NodePlace {
         let dir = self.folder();
         let start = self.control("start");
         let start = start.unwrap_or_else(|| format!("tintype node --dir {dir}"));
-        let restart = self
-            .control("stop")
-            .map(|stop| format!("{stop} && {start}"));
-        let restart = restart.unwrap_or_else(|| start.clone());
+        let restart = self.control("restart").unwrap_or_else(|| start.clone());
         // The file also works for a service, whose command line stays.
         let once = |option: &str, then: &str| format!("echo {option} >{dir}/start-once && {then}");
         Some(match remedy.kind {
+            Kind::Heal => match self {
+                Self::Testnet(home, _) => {
+                    format!("tintype testnet heal --dir {}", quoted_path(home))
+                }
+                _ => "tintype testnet heal".into(),
+            },
             Kind::Start => start,
             Kind::Resume => self.control("resume").or_else(|| self.continue_process())?,
             Kind::Restart => restart,
@@ -217,6 +229,7 @@ impl Advice {
             .iter()
             .any(|line| line.contains("tintype node"));
         let run = match self.host {
+            _ if self.remedy.kind == Kind::Heal => "run",
             _ if is_own_process && restarts.contains(&self.remedy.kind) => {
                 "stop the node, and run on its host"
             }
@@ -248,7 +261,8 @@ pub fn merged(all: impl Iterator<Item = Advice>) -> Vec<Advice> {
     all.sort_by_key(|advice| advice.remedy.kind);
     let subject = |advice: &Advice| (advice.remedy.kind, advice.remedy.key);
     all.dedup_by(|next, first| {
-        next == first || first.host == "validators" && subject(next) == subject(first)
+        let is_for_all = first.host == "validators" || first.remedy.kind == Kind::Heal;
+        next == first || is_for_all && subject(next) == subject(first)
     });
     all
 }
@@ -257,9 +271,10 @@ pub fn merged(all: impl Iterator<Item = Advice>) -> Vec<Advice> {
 pub fn lines(all: &[Advice]) -> Vec<String> {
     let of = |advice: &Advice| {
         let mut lines = advice.lines().into_iter();
-        let head = lines
-            .next()
-            .map(|text| format!("REMEDY  {}: {text}", advice.node));
+        let head = lines.next().map(|text| match advice.remedy.kind {
+            Kind::Heal => format!("REMEDY  {text}"),
+            _ => format!("REMEDY  {}: {text}", advice.node),
+        });
         head.into_iter()
             .chain(lines.map(|line| format!("        {line}")))
     };

@@ -59,6 +59,8 @@ pub struct NodeRoot {
     pub agrees_at: Option<RootAt>,
     /// The node's newest height.
     pub latest: Height,
+    /// Whether the node has halted because its state differs from the certified one.
+    pub diverged: bool,
     /// An earlier node of the list that reports the same name and key.
     pub same_as: Option<String>,
 }
@@ -178,7 +180,10 @@ fn compare_answering(nodes: &[(Client, api::Status)], height: Option<Height>) ->
     let with_root = nodes
         .iter()
         .filter(|(_, status)| status.state_root.is_some());
-    let heights: BTreeSet<Height> = with_root.map(|(_, status)| status.height).collect();
+    let mut heights: BTreeSet<Height> = with_root.map(|(_, status)| status.height).collect();
+    // A diverged node halts before it commits the height at which its root differs.
+    let diverged = nodes.iter().filter(|(_, status)| status.alarm.is_some());
+    heights.extend(diverged.filter_map(|(_, status)| status.disputed));
     // A node may have pruned its height, or stopped, since its status.
     let all: Vec<Roots> = heights
         .into_iter()
@@ -248,6 +253,7 @@ fn compare_at(answering: &[(Client, api::Status)], height: Height) -> Result<Roo
             }),
             agrees_at: None,
             latest: status.height,
+            diverged: status.alarm.is_some(),
             same_as: first
                 .filter(|first| *first != client.name())
                 .map(without_passwords),

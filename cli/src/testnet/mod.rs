@@ -4,6 +4,7 @@
 //! TESTNET/
 //!   genesis.json   the chain's genesis
 //!   keys/NAME      client keys, mode 0600
+//!   faults.json    the partition and the slow links, while there are any
 //!   launcher.lock  held by the launcher while it runs in the foreground
 //!   node0/ ...     one folder per node, recognised by its tintype.toml or by its key (a lost node may have only that left)
 //!   saved/NAME/    saved copies, see [`saved`]
@@ -25,8 +26,9 @@ pub mod saved;
 pub mod twin;
 
 use crate::failure::{Exit, Failure, Result};
+use client::api::{Partition, TestnetFault};
 use ledger::genesis::Genesis;
-use node::config::{ConfigError, NodeDir, read_genesis};
+use node::config::{ConfigError, FAULTS_FILE, NodeDir, read_faults, read_genesis};
 use recovery::restore_report::REPORT_FILE;
 use std::{
     fs, io,
@@ -39,8 +41,10 @@ pub const ORIGINALS: &str = "protocol-2";
 /// The folder in which commands take turns to send.
 const SENDING: &str = "sending";
 const OWN_FOLDERS: [&str; 5] = ["keys", SENDING, STAGING, ORIGINALS, saved::SAVED];
-/// `genesis.json.new` is left by a crash while the genesis is written.
-const OWN_FILES: [&str; 5] = [
+/// A file that ends in `.new` is left by a crash while it is written.
+const OWN_FILES: [&str; 7] = [
+    FAULTS_FILE,
+    "faults.json.new",
     "names.json",
     "genesis.json",
     "genesis.json.new",
@@ -120,6 +124,22 @@ impl Testnet {
         Ok(read_genesis(&self.genesis_file())?)
     }
 
+    /// The partition and the slow links that the user has asked for.
+    pub fn faults(&self) -> Result<Vec<TestnetFault>> {
+        let help = "remove all faults with `tintype testnet heal`";
+        read_faults(&self.dir).map_err(|error| Failure::from(error).help(help))
+    }
+
+    pub fn partition(&self) -> Option<Partition> {
+        self.faults()
+            .ok()?
+            .into_iter()
+            .find_map(|fault| match fault {
+                TestnetFault::Partition(partition) => Some(partition),
+                _ => None,
+            })
+    }
+
     /// The folder of the node `name`, whether it exists or not.
     pub fn node_dir(&self, name: &str) -> NodeDir {
         NodeDir::new(self.dir.join(name))
@@ -196,6 +216,11 @@ impl Testnet {
             .and_then(|entries| entries.map(named).collect())
             .map_err(|e| Failure::io("cannot read", &self.dir, &e))
     }
+}
+
+/// Whether a partition cuts at least one direction between two nodes.
+pub fn separates(partition: &Partition, a: &str, b: &str) -> bool {
+    partition.blocks(a, b) || partition.blocks(b, a)
 }
 
 /// Removes a file or a folder, if it exists.

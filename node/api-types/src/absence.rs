@@ -47,6 +47,9 @@ pub struct StatusDocument {
     /// What an operator may want to know although nothing is wrong, such as a saturated link.
     #[serde(default)]
     pub notices: Vec<String>,
+    /// The injected faults that this node applies. Null unless it is a node of a testnet.
+    #[serde(default)]
+    pub faults: Option<Vec<crate::TestnetFault>>,
 }
 
 impl StatusDocument {
@@ -66,6 +69,7 @@ impl StatusDocument {
             signer: None,
             remedies: Vec::new(),
             notices: Vec::new(),
+            faults: None,
         }
     }
 }

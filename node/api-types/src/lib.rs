@@ -26,6 +26,7 @@ mod snapshots;
 mod state_entries;
 mod states;
 mod sync;
+mod testnet_faults;
 mod time;
 mod to_sign;
 mod transactions;
@@ -57,6 +58,7 @@ pub use snapshots::{FailedSnapshot, Snapshot, SnapshotDetail, SnapshotList, Snap
 pub use state_entries::{EntryChange, decode_entry, entry_name};
 pub use states::{StateParts, StateRange};
 pub use sync::{Backfill, Origin, SyncProgress};
+pub use testnet_faults::{ChangedBalance, Partition, SlowLink, TestnetFault};
 pub use time::parse_time;
 pub use to_sign::{InvalidOperation, OperationError};
 pub use transactions::{

@@ -14,6 +14,8 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum RemedyKind {
+    // The released kinds keep their numbers, which begin at 0.
+    Heal = -1,
     KeepRunning,
     FreeSpace,
     FixFiles,
@@ -163,6 +165,7 @@ impl Remedy {
 impl RemedyKind {
     const fn action(self) -> &'static str {
         match self {
+            Self::Heal => "End the partition and the limits on the testnet's links",
             Self::KeepRunning => {
                 "Do not stop the node before it has saved its state in a snapshot. It does that \
                  itself, if its disk works and has room"

@@ -109,6 +109,7 @@ pub(super) fn status(node: &dyn Backend, call: &Call) -> ApiResult<types::Status
     (document.private, document.signer) = (node.is_private(), node.signer());
     document.remedies = node.remedies();
     document.notices = node.notices();
+    document.faults = node.faults();
     Ok(Json(document))
 }
 

@@ -81,6 +81,8 @@ layout! {
     token_file: "api-token",
     /// The nodes of a testnet, written by its launcher.
     testnet_file: "testnet.json",
+    /// The account whose balance `testnet diverge` wants changed. The node removes the file.
+    diverge_file: "diverge",
     /// The validators and members that the node knows, see [`crate::directory`].
     nodes_file: "nodes.json",
     /// Exists until `tintype join` has checked the folder's first state against the invitation.

@@ -19,6 +19,7 @@ mod run;
 mod signer;
 mod size;
 mod state;
+mod testnet_faults;
 mod testnet_nodes;
 mod tokens;
 mod volumes;
@@ -53,7 +54,8 @@ use std::{
     net::{Ipv4Addr, SocketAddr},
     path::Path,
 };
-pub use testnet_nodes::{TestnetNodes, write_testnet_nodes};
+pub use testnet_faults::{FAULTS_FILE, read_faults, write_faults};
+pub use testnet_nodes::{TestnetNodes, read_testnet_nodes, write_testnet_nodes};
 pub use tokens::{StoredToken, TOKEN_PREFIX, TOKENS_MAX, TokenScope, hash_token, read_tokens};
 
 pub const SPACES_MAX: usize = 1_000;

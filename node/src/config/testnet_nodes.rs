@@ -93,7 +93,7 @@ impl TestnetNodes {
 
 impl Listed {
     fn read(dir: &NodeDir) -> Self {
-        let mut nodes = read_nodes(&dir.testnet_file());
+        let mut nodes = read_testnet_nodes(&dir.testnet_file());
         let of_testnet = nodes.len();
         let remotes = read_remotes(dir.path());
         let fault = remotes.as_ref().err().map(ToString::to_string);
@@ -112,7 +112,8 @@ impl Listed {
     }
 }
 
-fn read_nodes(file: &Path) -> Vec<NetworkNode> {
+/// Returns no nodes if the file is missing or invalid.
+pub fn read_testnet_nodes(file: &Path) -> Vec<NetworkNode> {
     let text = read_text(file).unwrap_or_default();
     let mut nodes: Vec<NetworkNode> = serde_json::from_str(&text).unwrap_or_default();
     nodes.retain(|node| node.http != "*" && is_origin(&node.http));

@@ -367,6 +367,7 @@ impl Replica {
             waiting,
         })));
         self.report_mempool();
+        self.apply_corruption();
         Ok(())
     }
 }

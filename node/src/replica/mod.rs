@@ -25,6 +25,7 @@ pub mod alarm;
 mod arrival;
 mod candidates;
 pub mod consensus;
+mod corruption;
 mod early;
 pub mod envelope_sender;
 pub mod evidence;
@@ -116,6 +117,8 @@ pub struct Replica {
     phase: HeightPhase,
     /// Whether this node disagrees with the chain, or lacks its rules. Then it does not continue.
     halted: bool,
+    /// Set only in a testnet, see [`Self::corrupt_balance`].
+    account_to_corrupt: Option<Address>,
     upgrade_approvals: ApprovalPool,
     /// This node's own proposal in the latest round of this height, to be published again.
     proposed: Option<SignedProposal>,
@@ -189,6 +192,7 @@ impl Replica {
             has_fuel_timer: false,
             phase: HeightPhase::UnderWay,
             halted: false,
+            account_to_corrupt: None,
             upgrade_approvals: ApprovalPool::default(),
             proposed: None,
             late_block: None,

@@ -17,7 +17,7 @@ use crate::{
         Output,
         interrupt::{self, UnfinishedWork},
     },
-    testnet::{Member, Testnet, create, launch},
+    testnet::{Member, Testnet, create, launch, separates},
 };
 use clap::{Args, ValueEnum};
 use client::{
@@ -110,7 +110,7 @@ pub fn run(context: &Context, args: &AddArgs) -> Result {
     launch::start_one(context.out, &testnet, &member)?;
     interrupt::set_unfinished("node", unfinished_node(&member.name, "is running"));
     let limit = Duration::from_secs(args.timeout);
-    wait_until_synced(context.out, &member, &others, limit)?;
+    wait_until_synced(context.out, &testnet, &member, &others, limit)?;
     if args.validator {
         make_validator(context, &member, &others)?;
     } else {
@@ -126,7 +126,10 @@ pub fn run(context: &Context, args: &AddArgs) -> Result {
 pub(super) fn other_nodes(context: &Context, testnet: &Testnet, name: &str) -> Result<Vec<Client>> {
     let members = testnet.members()?;
     let others = members.iter().filter(|member| member.name != name);
-    let others: Vec<Client> = others.filter_map(running_client).collect();
+    let mut others: Vec<Client> = others.filter_map(running_client).collect();
+    if let Some(partition) = testnet.partition() {
+        others.sort_by_key(|other| separates(&partition, name, other.name()));
+    }
     if others.is_empty() {
         // This names the reason if they cannot start, for example before a migration.
         testnet.genesis()?;
@@ -183,6 +186,7 @@ fn unfinished_node(name: &str, state: &str) -> UnfinishedWork {
 /// Waits until a node reports that it is synced, and is at most one block behind.
 pub(super) fn wait_until_synced(
     out: Output,
+    testnet: &Testnet,
     member: &Member,
     others: &[Client],
     limit: Duration,
@@ -200,6 +204,7 @@ pub(super) fn wait_until_synced(
                 "stopped while it was syncing",
             ));
         };
+        check_not_cut_off(testnet, name, others).inspect_err(|_| bar.finish_and_clear())?;
         let client = client.get_or_insert_with(|| Client::new(name, &info.http));
         // Requested before the new node's status. A node that does not respond takes seconds, and the chain would have moved on.
         let highest = (!is_fetching).then(|| highest(others)).flatten();
@@ -234,6 +239,24 @@ pub(super) fn wait_until_synced(
     Err(Failure::failed("timeout", message).help(format!(
         "the node keeps trying; check it with `tintype testnet status` and `tintype testnet logs {name}`"
     )))
+}
+
+/// Fails if a partition separates this node from all nodes that still get blocks.
+fn check_not_cut_off(testnet: &Testnet, name: &str, others: &[Client]) -> Result {
+    let Some(partition) = testnet.partition() else {
+        return Ok(());
+    };
+    let can_serve = |other: &Client| {
+        !separates(&partition, name, other.name())
+            && !other
+                .status(ANSWER_TIMEOUT)
+                .is_ok_and(|status| status.stands_still_seconds.is_some())
+    };
+    if others.iter().any(can_serve) {
+        return Ok(());
+    }
+    let message = format!("{name} is running, but cannot sync because of the {partition}");
+    Err(Failure::failed("partitioned", message).help("it syncs after `tintype testnet heal`"))
 }
 
 /// The latest height of all nodes. They are asked in parallel, so several silent nodes cost no more time than one.

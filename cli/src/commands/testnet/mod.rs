@@ -1,7 +1,9 @@
 //! `tintype testnet`: the commands of the testnet launcher.
 
 mod add;
+mod diverge;
 mod down;
+mod faults;
 mod fund;
 mod logs;
 mod node_control;
@@ -49,12 +51,22 @@ pub enum TestnetCommand {
     Stop(node_control::NameArgs),
     /// Start a stopped node
     Start(node_control::StartArgs),
+    /// Stop a node gracefully, and start it again
+    Restart(node_control::NameArgs),
     /// Restart a node with its newest snapshot, and get everything after it from the other nodes. Use this if the node's data is wrong
     Resync(resync::ResyncArgs),
     /// Suspend a node's process (SIGSTOP)
     Pause(node_control::NameArgs),
     /// Resume a suspended node (SIGCONT)
     Resume(node_control::NameArgs),
+    /// Cut the links between groups of nodes, in place of an earlier partition. Clients still reach all nodes
+    Partition(faults::PartitionArgs),
+    /// Delay links between nodes, or limit their rate
+    Link(faults::LinkArgs),
+    /// End the partition and all limits on links
+    Heal,
+    /// Change one balance in a node's state, as bad memory would. A restart repairs the node
+    Diverge(diverge::DivergeArgs),
     /// Show a node's log
     Logs(logs::LogsArgs),
     /// Save a copy of the whole testnet under a name
@@ -105,6 +117,11 @@ pub fn run(context: &Context, args: TestnetArgs) -> Result {
         TestnetCommand::Resync(args) => resync::run(context, &args),
         TestnetCommand::Pause(args) => node_control::pause(context, &args),
         TestnetCommand::Resume(args) => node_control::resume(context, &args),
+        TestnetCommand::Restart(args) => node_control::restart(context, &args),
+        TestnetCommand::Partition(args) => faults::partition(context, &args),
+        TestnetCommand::Link(args) => faults::link(context, &args),
+        TestnetCommand::Heal => faults::heal(context),
+        TestnetCommand::Diverge(args) => diverge::run(context, &args),
         TestnetCommand::Logs(args) => logs::run(context, &args),
         TestnetCommand::Save(args) => saved::save(context, &args),
         TestnetCommand::Load(args) => saved::load(context, &args),

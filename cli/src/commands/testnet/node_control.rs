@@ -1,4 +1,4 @@
-//! `tintype testnet kill|stop|start|pause|resume NAME`: controls the process of one node.
+//! `tintype testnet kill|stop|start|restart|pause|resume NAME`: controls the process of one node.
 
 use crate::{
     commands::doctor::has_damaged_wal,
@@ -70,6 +70,23 @@ pub(super) fn start(context: &Context, args: &StartArgs) -> Result {
     })?;
     print_state(context, &member, "running");
     Ok(())
+}
+
+/// Also starts a node that is stopped.
+pub(super) fn restart(context: &Context, args: &NameArgs) -> Result {
+    let members = [context.testnet()?.member(&args.name)?];
+    // A node that could not start again keeps running.
+    launch::check_versions(&members)?;
+    if members[0].dir.config_file().exists() {
+        members[0].dir.config()?;
+    }
+    process::stop_all(&members, &|| false);
+    process::check_ended(&members)?;
+    let args = StartArgs {
+        name: args.name.clone(),
+        resume_replaced: false,
+    };
+    start(context, &args)
 }
 
 pub(super) fn pause(context: &Context, args: &NameArgs) -> Result {

@@ -36,6 +36,6 @@ pub fn run(context: &Context, args: &ResyncArgs) -> Result {
     set_blocks_aside(&member.dir)?;
     launch::start_one(context.out, &testnet, &member)?;
     let limit = Duration::from_secs(args.timeout);
-    wait_until_synced(context.out, &member, &others, limit)?;
+    wait_until_synced(context.out, &testnet, &member, &others, limit)?;
     show_synced(context, &testnet, &member.name)
 }

@@ -356,7 +356,12 @@ fn first_block(
     loop {
         let status = poller.poll()?;
         let has_begun = |node: &NodeStatus| node.ready && node.height > Some(height);
-        if status.nodes.iter().any(has_begun) {
+        // A partition outlasts a restart, and may leave no group with a quorum.
+        let is_stalled =
+            |node: &NodeStatus| node.stands_still_seconds.is_some() || !node.spaces.is_empty();
+        let is_stalled_on_purpose =
+            !status.faults.is_empty() && status.nodes.iter().all(is_stalled);
+        if status.nodes.iter().any(has_begun) || is_stalled_on_purpose {
             return Ok(status);
         }
         if is_interrupted() {

@@ -56,7 +56,7 @@ fn failure(selection: &Selection, roots: &Roots, is_alone: bool) -> Option<Failu
     let catch_up =
         "start the other nodes or let them catch up; `tintype status` shows their heights";
     if !roots.agree {
-        let help = "compare the states with `tintype diff NODE NODE`, and check a node's blocks with `tintype verify ledger NAME`";
+        let help = help_for_difference(selection, roots);
         let message = format!("state roots differ at height {height}");
         return Some(Failure::new(Exit::Disagreement, "roots_differ", message).help(help));
     }
@@ -89,6 +89,23 @@ fn failure(selection: &Selection, roots: &Roots, is_alone: bool) -> Option<Failu
     })
 }
 
+fn help_for_difference(selection: &Selection, roots: &Roots) -> String {
+    let diverged = roots.nodes.iter().find(|node| node.diverged);
+    let healthy = roots
+        .nodes
+        .iter()
+        .find(|node| !node.diverged && node.root.is_some());
+    let (Some(diverged), Some(healthy)) = (diverged, healthy) else {
+        return "compare the states with `tintype diff NODE NODE`, and check a node's blocks with `tintype verify ledger NAME`".into();
+    };
+    format!(
+        "list the differences with `tintype diff {} {}`, and then {}",
+        healthy.name,
+        diverged.name,
+        selection.repair_advice(&diverged.name)
+    )
+}
+
 fn text(roots: &Roots) -> String {
     let newest = roots.nodes.iter().map(|node| node.latest).max();
     let row = |node: &NodeRoot| {
@@ -96,7 +113,8 @@ fn text(roots: &Roots) -> String {
         let behind = (behind >= BEHIND_BLOCKS_MIN).then(|| counted(behind, "block") + " behind");
         let twin = node.same_as.as_ref();
         let twin = twin.map(|other| format!("the same node as {other}"));
-        let notes: Vec<String> = [node.why.clone(), behind, twin]
+        let diverged = node.diverged.then(|| "has diverged".to_owned());
+        let notes: Vec<String> = [diverged, node.why.clone(), behind, twin]
             .into_iter()
             .flatten()
             .collect();

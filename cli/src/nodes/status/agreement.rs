@@ -14,11 +14,13 @@ use std::collections::BTreeSet;
 pub(super) fn agreement(nodes: &mut [Asked], chain: Option<ChainId>) -> Option<Agreement> {
     let is_comparable = |node: &NodeStatus| node.is_comparable() && node.chain_id == chain;
     let comparable = || nodes.iter().filter(|(node, _)| is_comparable(node));
-    let heights: BTreeSet<Height> = comparable().filter_map(|(node, _)| node.height).collect();
+    let heights: BTreeSet<Height> = comparable()
+        .filter_map(|(node, _)| last_executed(node))
+        .collect();
     let mut best: Option<(Agreement, Vec<Option<StateRoot>>)> = None;
     for height in heights {
         let reached = comparable()
-            .filter(|(node, _)| node.height >= Some(height))
+            .filter(|(node, _)| last_executed(node) >= Some(height))
             .count();
         if best
             .as_ref()
@@ -28,9 +30,9 @@ pub(super) fn agreement(nodes: &mut [Asked], chain: Option<ChainId>) -> Option<A
         }
         let roots = ask_all(nodes, |(node, client)| {
             let (client, limit) = client.as_ref().filter(|_| is_comparable(node))?;
-            match node.height? {
+            match last_executed(node)? {
                 own if own < height => None,
-                own if own == height => node.state_root,
+                _ if node.height == Some(height) => node.state_root,
                 _ => Some(
                     client
                         .get_within::<api::Root>(&paths::root(&height), *limit)
@@ -58,4 +60,10 @@ pub(super) fn agreement(nodes: &mut [Asked], chain: Option<ChainId>) -> Option<A
         node.compared = root.is_some();
     }
     Some(agreement)
+}
+
+/// A diverged node has executed one block more than it has committed.
+fn last_executed(node: &NodeStatus) -> Option<Height> {
+    node.height
+        .max(node.disputed.filter(|_| node.alarm.is_some()))
 }

@@ -10,7 +10,7 @@ pub use one_node::{NodeStatus, State};
 use super::{
     KnownNode, Selection, ask_all, chain_of, local_nodes,
     others::{self, OtherNode},
-    remedies::{self, Advice},
+    remedies::{self, Advice, NodePlace},
 };
 use crate::{
     failure::Result,
@@ -20,7 +20,10 @@ use crate::{
     },
 };
 use agreement::agreement;
-use client::{Client, api::Absence};
+use client::{
+    Client,
+    api::{Absence, RemedyKind, TestnetFault},
+};
 use ledger::{
     hash::{ChainId, StateRoot},
     text::secrets::without_passwords,
@@ -31,11 +34,12 @@ use std::{
     collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
-    time::{Duration, SystemTime},
+    time::{Duration, Instant, SystemTime},
 };
 
 /// How long a check waits for a node on this machine that is not paused. The machine may be busy.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct NetworkStatus {
@@ -53,6 +57,14 @@ pub struct NetworkStatus {
     pub others: Vec<OtherNode>,
     /// Those of all `nodes`, in the order in which to try them.
     pub remedies: Vec<Advice>,
+    /// The faults that were injected into a testnet.
+    pub faults: Vec<TestnetFault>,
+}
+
+impl NetworkStatus {
+    pub fn node(&self, name: &str) -> Option<&NodeStatus> {
+        self.nodes.iter().find(|node| node.name == name)
+    }
 }
 
 /// Whether the nodes have the same state root at one height.
@@ -165,11 +177,53 @@ impl Poller {
             nodes,
             others,
             remedies: Vec::new(),
+            faults: Testnet::at(&self.dir).faults()?,
         };
         excuse_hidden(&mut status, &selection);
-        status.remedies = remedies::merged(status.nodes.iter().flat_map(|n| n.remedies.clone()));
+        for fault in status
+            .nodes
+            .iter()
+            .flat_map(|node| node.faults.iter().flatten())
+        {
+            if !status.faults.contains(fault) {
+                status.faults.push(fault.clone());
+            }
+        }
+        status.remedies = self.remedies(&status, &selection);
         self.selection = Some(selection);
         Ok(status)
+    }
+
+    /// Polls until the status is as wanted or the time is up, and returns the last status.
+    pub fn poll_until(
+        &mut self,
+        limit: Duration,
+        is_wanted: &dyn Fn(&NetworkStatus) -> bool,
+    ) -> Result<NetworkStatus> {
+        let deadline = Instant::now() + limit;
+        loop {
+            let status = self.poll()?;
+            if is_wanted(&status) || Instant::now() >= deadline {
+                return Ok(status);
+            }
+            std::thread::sleep(POLL_INTERVAL);
+        }
+    }
+
+    fn remedies(&self, status: &NetworkStatus, selection: &Selection) -> Vec<Advice> {
+        let mut all = Vec::new();
+        if status.faults.iter().any(TestnetFault::is_network_fault)
+            && let Some(first) = selection.nodes.first()
+        {
+            all.push(NodePlace::of_known(first).advice(first.name(), RemedyKind::Heal.into()));
+        }
+        for node in &status.nodes {
+            // The launcher shows its nodes while they start and sync, which needs no remedy.
+            let hides_wait = self.given.is_none() && node.problems.is_empty();
+            let is_shown = |advice: &&Advice| !hides_wait || advice.remedy.kind != RemedyKind::Wait;
+            all.extend(node.remedies.iter().filter(is_shown).cloned());
+        }
+        remedies::merged(all.into_iter())
     }
 
     fn select(&mut self) -> Result<Selection> {

@@ -99,6 +99,9 @@ pub struct NodeStatus {
     pub remedies: Vec<Advice>,
     /// What is worth knowing although nothing is wrong, such as a saturated link.
     pub notices: Vec<String>,
+    /// The injected faults that it applies. `None` if it cannot have any.
+    #[serde(skip)]
+    pub faults: Option<Vec<api::TestnetFault>>,
     /// The spaces that it syncs. Empty if it follows the whole chain.
     pub spaces: Vec<String>,
     pub version: Option<String>,
@@ -138,7 +141,7 @@ impl NodeStatus {
 
     /// Whether its state root can be compared. This excludes nodes that are still syncing, and those that sync only spaces.
     pub(super) fn is_comparable(&self) -> bool {
-        let caught_up = self.ready || self.sync.is_none();
+        let caught_up = self.ready || self.sync.is_none() || self.alarm.is_some();
         self.state == State::Running && self.spaces.is_empty() && caught_up
     }
 
@@ -161,11 +164,7 @@ impl NodeStatus {
         if remedies.is_empty() {
             remedies.extend(self.plain_remedy().map(Remedy::from));
         }
-        let place = match known {
-            KnownNode::OfTestnet(member) => NodePlace::in_testnet(&member.dir),
-            KnownNode::Own(member) => NodePlace::of(&member.dir),
-            _ => NodePlace::Remote,
-        };
+        let place = NodePlace::of_known(known);
         let advise = |remedy| place.advice(&self.name, remedy);
         self.remedies = remedies
             .into_iter()
@@ -199,6 +198,7 @@ impl NodeStatus {
                 self.sent_transactions = answer.last_block_sent_transactions;
                 self.signer = answer.signer.map(|signer| signer.state);
                 self.notices = answer.notices;
+                self.faults = answer.faults;
                 self.fill(answer.status, answer.absence);
                 let own = "that of the machine that runs this command";
                 self.problems

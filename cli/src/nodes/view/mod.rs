@@ -143,6 +143,7 @@ fn row(node: &NodeStatus, status: &NetworkStatus) -> Vec<String> {
         (true, _, _) => String::new(),
     };
     let state = match &node.sync {
+        _ if node.alarm.is_some() => "diverged".to_owned(),
         Some(sync) if node.state == State::Running => {
             match (sync.bytes_done * 100).checked_div(sync.bytes_total) {
                 Some(percent) => format!("syncing {percent}%"),
@@ -201,6 +202,8 @@ fn agreement(node: &NodeStatus, status: &NetworkStatus) -> (String, &'static str
         _ if node.alarm.is_some() => ("ALARM".into(), "ALARM"),
         (Some(seconds), _) => (format!("no block for {seconds} s"), "STUCK"),
         (_, Some(a)) if a.agree => (format!("agrees at {}", a.height), "yes"),
+        // The alarm says which node is wrong.
+        (_, Some(_)) if status.nodes.iter().any(|other| other.alarm.is_some()) => ("-".into(), "-"),
         (_, Some(a)) => (format!("DISAGREES at {}", a.height), "NO"),
         _ => ("-".into(), "-"),
     }

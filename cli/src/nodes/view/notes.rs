@@ -1,4 +1,4 @@
-//! The sentences below the status table: alarms, problems, notices, fault tolerance, versions and remedies.
+//! The sentences below the status table: faults, alarms, problems, notices, fault tolerance, versions and remedies.
 //! A small window shows the first ones.
 
 use crate::{
@@ -8,10 +8,14 @@ use crate::{
     },
     output::table::{counted, grouped, visible},
 };
-use client::api::AbsentValidator;
+use client::api::{AbsentValidator, TestnetFault};
 
 pub(super) fn below_table(status: &NetworkStatus) -> Vec<String> {
-    let mut lines = Vec::new();
+    let mut lines: Vec<String> = status
+        .faults
+        .iter()
+        .map(|fault| format!("FAULT  {fault}"))
+        .collect();
     let mut add = |kind: &str, texts: &dyn Fn(&NodeStatus) -> Vec<String>| {
         let grouped = by_text(status, texts).into_iter();
         lines.extend(grouped.map(|(names, text)| format!("{kind}  {names}: {text}")));
@@ -69,7 +73,13 @@ fn by_text(
 }
 
 fn tolerance_text(status: &NetworkStatus) -> String {
-    let Some(figure) = &status.absence.fault_tolerance else {
+    // The nodes need some seconds to miss the votes that a partition keeps from them.
+    let is_partitioned = status
+        .faults
+        .iter()
+        .any(|fault| matches!(fault, TestnetFault::Partition(_)));
+    let figure = status.absence.fault_tolerance.as_ref();
+    let Some(figure) = figure.filter(|figure| !is_partitioned || figure.absent_power.0 > 0) else {
         return "unknown".into();
     };
     let verdict = match figure.spare_validators {

@@ -5,7 +5,7 @@
 
 use super::Health;
 use crate::{replica::NotVoting, runtime::services::peer_heads::PeerHistory};
-use api_types::{Remedy, RemedyKind as Kind, RemedyValidator};
+use api_types::{Remedy, RemedyKind as Kind, RemedyValidator, TestnetFault};
 use ledger::validators::Validator;
 
 impl Health<'_> {
@@ -17,7 +17,11 @@ impl Health<'_> {
         if self.services.diagnostics.went_back().is_some() {
             return vec![Kind::Inspect.into()];
         }
-        let mut kinds = [self.for_chain(), self.for_own_votes(), self.for_host()].concat();
+        let mut kinds = [self.for_chain(), self.for_own_votes()].concat();
+        if let Some(faults) = &self.services.faults {
+            blame_injected_faults(&mut kinds, &faults.active());
+        }
+        kinds.extend(self.for_host());
         if self.has_unsaved_state() {
             kinds.retain(|kind| !matches!(kind, Kind::Restart | Kind::Repair | Kind::Resync));
             kinds.push(Kind::KeepRunning);
@@ -135,5 +139,24 @@ impl Health<'_> {
             _ => {}
         }
         remedy
+    }
+}
+
+/// A fault that the user has injected explains missing blocks and votes, and is harmless to end.
+fn blame_injected_faults(kinds: &mut Vec<Kind>, faults: &[TestnetFault]) {
+    let is_partition = |fault| matches!(fault, &TestnetFault::Partition(_));
+    let is_stalled = kinds.contains(&Kind::Restore);
+    if !kinds.is_empty() && faults.iter().any(is_partition) {
+        *kinds = vec![Kind::Heal];
+    } else if is_stalled && !faults.is_empty() {
+        kinds.retain(|kind| *kind != Kind::Restore);
+        let remedy = |fault: &TestnetFault| {
+            if fault.is_network_fault() {
+                Kind::Heal
+            } else {
+                Kind::Restart
+            }
+        };
+        kinds.extend(faults.iter().map(remedy));
     }
 }

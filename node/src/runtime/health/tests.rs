@@ -70,7 +70,7 @@ async fn node() -> Node {
             break peer;
         }
     };
-    let (opened, ..) = OpenNode::open(recovered, (&own, Default::default()), None).unwrap();
+    let (opened, ..) = OpenNode::open(recovered, (&own, Default::default()), None, None).unwrap();
     let mut services = opened.services;
     services.replica.set_running();
     let started = Instant::now() - Duration::from_secs(60);

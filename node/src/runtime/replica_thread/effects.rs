@@ -55,6 +55,8 @@ pub struct EffectHandler {
     pub timers: Timers,
     /// The number of transactions in a proposal that waits for [`Self::send_messages`].
     proposed: Option<usize>,
+    /// Whether a certificate has contained this node's vote since its start.
+    has_voted: bool,
     fetches: BlockFetches,
     key: SecretKey,
 }
@@ -75,6 +77,7 @@ impl EffectHandler {
         Self {
             timers: Timers::default(),
             proposed: None,
+            has_voted: false,
             fetches: BlockFetches::new(Tokio::current(), network, replica, chain_id, newest_state),
             services,
             key,
@@ -192,6 +195,22 @@ impl EffectHandler {
         let _ = events.send(Event::Block(event));
         chain.record_own_root(height, root, alarms);
         self.take_snapshot(committed);
+        self.attest_after_start(committed);
+    }
+
+    /// A restart repairs a diverged node, but the others report it until it attests an equal root.
+    /// Its first vote in a certificate shows that it is connected and has caught up.
+    fn attest_after_start(&mut self, committed: &Committed) {
+        if self.has_voted {
+            return;
+        }
+        let own = self.services.id.public_key.address();
+        let signatures = &committed.certificate.signatures;
+        self.has_voted = signatures.iter().any(|vote| vote.validator == own);
+        let state = &committed.executed.state;
+        if self.has_voted && !state.is_at_snapshot_height() {
+            self.attest(state.height(), state.root());
+        }
     }
 
     /// Reports a block to what monitors the chain. Call this before the block is published.

@@ -170,6 +170,10 @@ impl ReplicaThread {
                 }
                 Ok(())
             }
+            ReplicaRequest::CorruptBalance(account) => {
+                self.replica.corrupt_balance(account);
+                Ok(())
+            }
             ReplicaRequest::Wake => Ok(()),
         }
     }

@@ -41,7 +41,9 @@ fn is_consensus(request: &ReplicaRequest) -> bool {
         ),
         ReplicaRequest::Bodies { urgent, .. } => *urgent,
         ReplicaRequest::Submit { .. } | ReplicaRequest::NextNonce { .. } => false,
-        ReplicaRequest::Proposal { .. } | ReplicaRequest::Wake => true,
+        ReplicaRequest::Proposal { .. }
+        | ReplicaRequest::CorruptBalance(_)
+        | ReplicaRequest::Wake => true,
     }
 }
 

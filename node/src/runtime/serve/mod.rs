@@ -11,7 +11,10 @@ use super::{
     health::{self, Health, StartFiles},
     monitoring::jobs::Job,
     network::{self, GossipThreads},
-    services::{Services, banned_peers::BannedPeers, membership::first_admitted, spaces::Spaces},
+    services::{
+        Services, banned_peers::BannedPeers, membership::first_admitted, spaces::Spaces,
+        testnet_faults::InjectedFaults,
+    },
     storage::recovery::RecoveredNode,
     sync::{self, trust::wait_for_false_block},
 };
@@ -44,10 +47,12 @@ pub async fn serve(
     let address = config.http.address;
     let unbound = |source| NodeError::Http { address, source };
     let listener = within(api_runtime, || TcpListener::from_std(http)).map_err(unbound)?;
-    let (network, network_events) = start_network(&recovered, spaces.is_some()).await?;
+    let faults = InjectedFaults::open(&recovered.dir, key.public_key());
+    let (network, network_events) =
+        start_network(&recovered, spaces.is_some(), faults.as_ref()).await?;
 
     let (node, folder_state, lock, folder_threads) =
-        OpenNode::open(recovered, (&network, banned_peers), spaces)?;
+        OpenNode::open(recovered, (&network, banned_peers), spaces, faults)?;
     let services = Arc::clone(&node.services);
     let jobs = &services.jobs;
     // These are preferred until there is a state, which may have other validators.
@@ -119,7 +124,8 @@ fn serve_peers(
     }))
 }
 
-/// Checks the node's health and takes samples for charts until the task is aborted.
+/// Checks the node's health, takes samples for charts, and applies a testnet's faults, until the
+/// task is aborted.
 fn start_watch(services: &Arc<Services>, dir: &NodeDir) -> JoinHandle<()> {
     let (node, files) = (Arc::clone(services), StartFiles::new(dir));
     services.jobs.spawn_task("health", async move {
@@ -127,7 +133,17 @@ fn start_watch(services: &Arc<Services>, dir: &NodeDir) -> JoinHandle<()> {
         let latency = || node.transactions.take_latency();
         let samples = node.charts.watch(&*node, committed, latency, &node.jobs);
         let health = Health::of(&node);
-        tokio::join!(health.watch(), health::watch_folder(&node, files), samples);
+        let faults = async {
+            if let Some(faults) = &node.faults {
+                faults.watch(&node.network, &node.replica).await;
+            }
+        };
+        tokio::join!(
+            health.watch(),
+            health::watch_folder(&node, files),
+            samples,
+            faults
+        );
     })
 }
 
@@ -189,10 +205,14 @@ fn create_api_config(node: &OpenNode) -> Result<ApiConfig, NodeError> {
 async fn start_network(
     node: &RecoveredNode,
     follows_spaces: bool,
+    faults: Option<&InjectedFaults>,
 ) -> Result<(Network, tokio::sync::mpsc::Receiver<p2p::Event>), NodeError> {
     let (config, genesis) = (&node.config, &node.genesis);
     let mut p2p_config = p2p::Config::new(node.key.clone(), genesis.chain_id());
     p2p_config.admitted = first_admitted(genesis, node.folder.state.as_ref());
+    p2p_config.shaping = faults
+        .map(InjectedFaults::shaping_rules)
+        .unwrap_or_default();
     p2p_config.discovers = config.p2p.discovery;
     p2p_config.listen = multiaddresses(&config.p2p.listen)?;
     p2p_config.peers = multiaddresses(&config.p2p.peers)?;

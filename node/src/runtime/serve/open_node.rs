@@ -33,6 +33,7 @@ use crate::{
             spaces::Spaces,
             stand_ins::StandIns,
             sync_status::SyncStatus,
+            testnet_faults::InjectedFaults,
         },
         snapshots::SnapshotService,
         storage::{
@@ -106,6 +107,7 @@ impl OpenNode {
         recovered: RecoveredNode,
         (network, banned_peers): (&Network, BannedPeers),
         spaces: Option<Spaces>,
+        faults: Option<InjectedFaults>,
     ) -> Result<(Self, FolderState, DirLock, FolderThreads), NodeError> {
         let (dir, mut config, jobs) = (recovered.dir, recovered.config, recovered.jobs);
         config.sync.backfill = backfills(&dir, &config, &recovered.genesis);
@@ -134,6 +136,7 @@ impl OpenNode {
             backfills: config.sync.backfill,
             replica,
             network: network.clone(),
+            faults,
             membership: Membership::new(network, &id.genesis, folder.state.as_ref(), idle_ms),
             directory: Directory::open(&dir, &config, &recovered.key, &id),
             signer: link_signer(&config, &recovered.key, &id),

@@ -14,6 +14,7 @@ pub mod replica_handle;
 pub mod spaces;
 pub mod stand_ins;
 pub mod sync_status;
+pub mod testnet_faults;
 
 use super::{
     chain_view::ChainView,
@@ -60,6 +61,8 @@ pub struct Services {
     pub replica: ReplicaHandle,
 
     pub network: Network,
+    /// `None` unless this node belongs to a testnet.
+    pub faults: Option<testnet_faults::InjectedFaults>,
     pub directory: directory::Directory,
     pub membership: membership::Membership,
     /// `None` if this node has its key itself.

@@ -61,6 +61,8 @@ pub enum ReplicaRequest {
         address: Address,
         answer: SyncSender<Nonce>,
     },
+    /// Makes the node of a testnet diverge, see `Replica::corrupt_balance`.
+    CorruptBalance(Address),
     /// Wakes the thread, so that it checks whether to stop, and how much it may gossip.
     Wake,
 }

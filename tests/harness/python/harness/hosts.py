@@ -95,6 +95,10 @@ class Link:
         queue = f"tbf rate {mbit_per_second}mbit burst 32k latency 50ms" if mbit_per_second else "pfifo"
         checked([*self._enter, "tc", "qdisc", "replace", "dev", self._device, "root", *queue.split()])
 
+    def cut(self) -> None:
+        """Drops all packets until the next `limit`."""
+        checked([*self._enter, "tc", "qdisc", "replace", "dev", self._device, "root", "bfifo", "limit", "0"])
+
     def sent_bytes(self) -> int:
         """The bytes that have passed since the first `limit`, with the headers of all packets."""
         # The device's own counter sees up to 64 KB of TCP segments as one packet with one header.

@@ -105,6 +105,10 @@ impl Backend for FakeNode {
         Vec::new()
     }
 
+    fn faults(&self) -> Option<Vec<api_types::TestnetFault>> {
+        None
+    }
+
     fn notices(&self) -> Vec<String> {
         Vec::new()
     }

@@ -91,6 +91,10 @@ impl Backend for Services {
         Health::of(self).notices()
     }
 
+    fn faults(&self) -> Option<Vec<api_types::TestnetFault>> {
+        Some(self.faults.as_ref()?.active())
+    }
+
     fn why_abandoned(&self) -> Option<String> {
         let proof = self.diagnostics.went_back();
         let proof = proof.map(|proof| proof.to_string());

@@ -1,0 +1,210 @@
+//! `tintype testnet partition|link|heal`: cuts and slows the links between the nodes.
+//!
+//! Each command changes the testnet's `faults.json`, and waits until every running node reports the
+//! new faults in its status. Other nodes read the file when they start or resume.
+
+mod units;
+
+use crate::{
+    failure::{Failure, Result},
+    nodes::{
+        context::Context,
+        status::{NetworkStatus, NodeStatus, Poller, State},
+    },
+    testnet::{Testnet, lock},
+};
+use clap::{ArgGroup, Args};
+use client::api::{Partition, SlowLink, TestnetFault};
+use node::config::write_faults;
+use serde_json::json;
+use std::{collections::BTreeSet, time::Duration};
+
+/// How long a running node may take to apply a fault.
+const APPLY_TIMEOUT: Duration = Duration::from_secs(30);
+/// How long `heal` waits for the chain to resume. Something else may keep it stalled.
+const RESUME_TIMEOUT: Duration = Duration::from_secs(10);
+
+#[derive(Clone, Debug, Args)]
+pub struct PartitionArgs {
+    /// Names of nodes with commas, such as node0,node1. The nodes that are not named form one more group
+    #[arg(value_name = "GROUP", required = true)]
+    pub groups: Vec<String>,
+    /// Lose only the messages from the first group to the other nodes
+    #[arg(long)]
+    pub one_way: bool,
+}
+
+#[derive(Clone, Debug, Args)]
+#[command(group = ArgGroup::new("limits").required(true).multiple(true))]
+pub struct LinkArgs {
+    /// One node for all its links, or two for the link between them [default: all links]
+    #[arg(value_name = "NODE", value_delimiter = ',')]
+    pub nodes: Vec<String>,
+    /// Delay in each direction, such as 50ms or 1.5s
+    #[arg(long, value_name = "TIME", group = "limits", allow_hyphen_values = true, value_parser = units::parse_delay)]
+    pub delay: Option<units::DelayMs>,
+    /// Rate of each link, such as 500kbit or 5mbit. For one node, the rate of all that it sends
+    #[arg(long, value_name = "RATE", group = "limits", allow_hyphen_values = true, value_parser = units::parse_rate)]
+    pub rate: Option<units::BitsPerSecond>,
+}
+
+pub(super) fn partition(context: &Context, args: &PartitionArgs) -> Result {
+    let testnet = context.testnet()?;
+    let mut partition = Partition::default();
+    partition.one_way = args.one_way;
+    for group in &args.groups {
+        let names: Vec<String> = group.split(',').map(|name| name.trim().into()).collect();
+        // `node0, node1` reaches this command as two groups.
+        if names.iter().any(String::is_empty) {
+            return Err(
+                Failure::usage(format!("the group {group:?} has an empty name"))
+                    .help("write a group without spaces, as in `node0,node1`"),
+            );
+        }
+        partition.groups.push(names);
+    }
+    check_names(&testnet, &partition.groups.concat())?;
+    if partition.groups[0].len() == testnet.members()?.len() {
+        return Err(Failure::usage("all nodes are in one group")
+            .help("separate groups with a space, as in `node0,node1 node2,node3`"));
+    }
+    if args.one_way && partition.groups.len() > 2 {
+        return Err(Failure::usage("a one-way partition has at most two groups")
+            .help("name the group whose messages are lost"));
+    }
+    inject(context, &testnet, |faults| {
+        faults.retain(|fault| !matches!(fault, TestnetFault::Partition(_)));
+        faults.insert(0, TestnetFault::Partition(partition));
+    })
+}
+
+pub(super) fn link(context: &Context, args: &LinkArgs) -> Result {
+    let testnet = context.testnet()?;
+    check_names(&testnet, &args.nodes)?;
+    // With `--node node3`, all links would be slowed, and not those of node3.
+    if args.nodes.len() > 2 || args.nodes.is_empty() && !context.nodes.is_empty() {
+        return Err(
+            Failure::usage("`testnet link` takes up to two nodes, without --node")
+                .help("for example, `tintype testnet link node3 --delay 50ms`"),
+        );
+    }
+    let mut link = SlowLink::default();
+    link.nodes.clone_from(&args.nodes);
+    link.nodes.sort();
+    link.delay_ms = args.delay.map(|delay| delay.0);
+    link.rate_bits_per_second = args.rate.map(|rate| rate.0);
+    inject(context, &testnet, |faults| add_link(faults, link))
+}
+
+/// A second command for the same nodes keeps the limit that it does not name.
+fn add_link(faults: &mut Vec<TestnetFault>, new: SlowLink) {
+    for fault in faults.iter_mut() {
+        if let TestnetFault::Link(old) = fault
+            && old.nodes == new.nodes
+        {
+            old.delay_ms = new.delay_ms.or(old.delay_ms);
+            old.rate_bits_per_second = new.rate_bits_per_second.or(old.rate_bits_per_second);
+            return;
+        }
+    }
+    faults.push(TestnetFault::Link(new));
+}
+
+pub(super) fn heal(context: &Context) -> Result {
+    let testnet = context.testnet()?;
+    let lock = lock::lock_testnet(&testnet)?;
+    let was_partitioned = testnet.partition().is_some();
+    let mut status = apply(&testnet, &[])?;
+    drop(lock);
+    if was_partitioned {
+        // Until their next block, the nodes would advise remedies for a stall that is over.
+        let highest = status.nodes.iter().filter_map(|node| node.height).max();
+        let has_resumed = |node: &NodeStatus| {
+            let follows_blocks =
+                node.state == State::Running && node.alarm.is_none() && node.spaces.is_empty();
+            !follows_blocks || node.ready && node.height > highest
+        };
+        let all_resumed = |status: &NetworkStatus| status.nodes.iter().all(has_resumed);
+        status = Poller::new(&testnet)?.poll_until(RESUME_TIMEOUT, &all_resumed)?;
+        if !all_resumed(&status) {
+            let note = "not all nodes have a new block yet; see `tintype testnet status`";
+            context.out.note(note);
+        }
+    }
+    print_faults(context, &status.faults);
+    Ok(())
+}
+
+fn check_names(testnet: &Testnet, names: &[String]) -> Result {
+    let mut seen = BTreeSet::new();
+    for name in names {
+        testnet.member(name)?;
+        if !seen.insert(name) {
+            return Err(
+                Failure::usage(format!("{name} is named twice")).help("name each node once")
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Fails if a running node would ignore faults.
+pub(super) fn check_supported(node: &NodeStatus) -> Result {
+    if node.state != State::Running || node.faults.is_some() {
+        return Ok(());
+    }
+    let name = &node.name;
+    let message = format!(
+        "{name} cannot apply faults: it runs an older release, or `tintype testnet` did not start it"
+    );
+    Err(Failure::failed("faults_unsupported", message)
+        .help(format!("restart it with `tintype testnet restart {name}`")))
+}
+
+fn inject(
+    context: &Context,
+    testnet: &Testnet,
+    change: impl FnOnce(&mut Vec<TestnetFault>),
+) -> Result {
+    let _lock = lock::lock_testnet(testnet)?;
+    let before = Poller::new(testnet)?.patient().poll()?;
+    before.nodes.iter().try_for_each(check_supported)?;
+    let mut faults = testnet.faults()?;
+    change(&mut faults);
+    print_faults(context, &apply(testnet, &faults)?.faults);
+    Ok(())
+}
+
+/// Saves the faults, and waits until they are in effect. The caller holds the testnet's lock.
+fn apply(testnet: &Testnet, faults: &[TestnetFault]) -> Result<NetworkStatus> {
+    write_faults(testnet.dir(), faults)?;
+    let is_late = |node: &NodeStatus| match node.state {
+        State::Stopped | State::Paused => false,
+        State::Unreachable => true,
+        State::Running => {
+            let applied = node.faults.iter().flatten();
+            applied.filter(|fault| fault.is_network_fault()).ne(faults)
+        }
+    };
+    let mut poller = Poller::new(testnet)?.patient();
+    let status = poller.poll_until(APPLY_TIMEOUT, &|status| !status.nodes.iter().any(is_late))?;
+    if let Some(NodeStatus { name, .. }) = status.nodes.iter().find(|node| is_late(node)) {
+        let message = format!("the change is saved, but {name} has not applied it");
+        return Err(Failure::failed("timeout", message).help(format!(
+            "run the command as the owner of the testnet, or see `tintype testnet logs {name}`"
+        )));
+    }
+    Ok(status)
+}
+
+fn print_faults(context: &Context, faults: &[TestnetFault]) {
+    context.out.result(&json!({"faults": faults}), || {
+        if faults.is_empty() {
+            return "the testnet has no faults\n".to_owned();
+        }
+        faults
+            .iter()
+            .map(|fault| format!("FAULT  {fault}\n"))
+            .collect()
+    });
+}
