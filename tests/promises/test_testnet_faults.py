@@ -110,11 +110,20 @@ class BreakableTestnet(Scene):
         status = program("testnet status")
         self.assertFalse(status["agreement"]["agree"])
         self.assertEqual(status["faults"], [{"kind": "diverged", "node": "node2", "account": changed["account"]}])
+        self.assertNotIn("inspect", [remedy["kind"] for remedy in status["remedies"]])
+        self.assertNotIn("1 more validator may fail", text_of(program, "testnet status"))
         program(status["remedies"][0]["command"].removeprefix("tintype "))
         self.wait_until_committed(paid)
         self.assertEqual(program("status --wait 60")["faults"], [])
         self.assertTrue(program("diff node0 node2")["equal"])
         program.assert_no_damage()
+
+    def test_a_stalled_private_testnet_refuses_a_new_node(self):
+        self.program.start_testnet("--private --validators 2 --dir private")
+        self.addCleanup(self.program, "testnet down --dir private")
+        self.program("testnet partition node0 --dir private")
+        self.assert_fails("testnet add --dir private", 1, "partitioned")
+        self.assertFalse((self.program.folder / "private/node2").exists())
 
     def test_slips_are_refused_and_change_nothing(self):
         for line in ("partition node0 node9", "link node9 --delay 1s", "diverge node9", "restart node9"):

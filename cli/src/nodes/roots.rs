@@ -59,7 +59,7 @@ pub struct NodeRoot {
     pub agrees_at: Option<RootAt>,
     /// The node's newest height.
     pub latest: Height,
-    /// Whether the node has halted because its state differs from the certified one.
+    /// Whether the node has halted because its state at this height differs from the certified one.
     pub diverged: bool,
     /// An earlier node of the list that reports the same name and key.
     pub same_as: Option<String>,
@@ -253,7 +253,7 @@ fn compare_at(answering: &[(Client, api::Status)], height: Height) -> Result<Roo
             }),
             agrees_at: None,
             latest: status.height,
-            diverged: status.alarm.is_some(),
+            diverged: status.alarm.is_some() && status.disputed == Some(height),
             same_as: first
                 .filter(|first| *first != client.name())
                 .map(without_passwords),

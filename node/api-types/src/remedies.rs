@@ -182,7 +182,7 @@ impl RemedyKind {
             }
             Self::AddMember => "Admit the node",
             Self::RemoveMember => "Remove the key from the members, or it still gets every block",
-            Self::Restart => "Remove the cause. If the problem stays, restart the node",
+            Self::Restart => "Restart the node, unless removing an outside cause ends the problem",
             Self::FromBackup => "Start the node once without its write-ahead log",
             Self::Rejoin => {
                 "Make the folder again, with the saved key in KEY_FILE and the LINE that `tintype \

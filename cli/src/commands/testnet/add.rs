@@ -1,6 +1,6 @@
 //! `tintype testnet add`: adds a node, waits until it is synced, and makes it a validator if requested.
 
-use super::fund;
+use super::{faults::reaches_quorum_of_others, fund};
 use crate::{
     commands::{
         approvals::{Approving, deadline_of, wait_for_height},
@@ -85,6 +85,7 @@ pub enum SyncArg {
 pub fn run(context: &Context, args: &AddArgs) -> Result {
     let testnet = context.testnet()?;
     let others = other_nodes(context, &testnet, "")?;
+    check_can_admit(&testnet, &others)?;
     let sync = Sync {
         mode: match args.sync {
             SyncArg::Auto => SyncMode::Auto,
@@ -117,6 +118,21 @@ pub fn run(context: &Context, args: &AddArgs) -> Result {
         create_account(context, &member, &others);
     }
     show_synced(context, &testnet, &member.name)
+}
+
+/// Fails if the chain is private, and a partition would hold up the approval of a new member.
+fn check_can_admit(testnet: &Testnet, others: &[Client]) -> Result {
+    if let Some(partition) = testnet.partition()
+        && private_members(others).is_some()
+        && let Some(client) = best_client(others.to_vec())
+        && !reaches_quorum_of_others("", testnet, &Poller::new(testnet)?.poll()?, &client)?
+    {
+        let message = format!("no node can join this private chain during the {partition}");
+        return Err(
+            Failure::failed("partitioned", message).help("run `tintype testnet heal` first")
+        );
+    }
+    Ok(())
 }
 
 /// The running nodes except `name`.

@@ -1,19 +1,18 @@
 //! `tintype testnet diverge NAME`: changes one balance in a node's memory.
 
-use super::faults::check_supported;
+use super::faults::{check_supported, reaches_quorum_of_others};
 use crate::{
-    commands::changes::validator_sets,
     failure::{Failure, Result},
     names::Names,
     nodes::{
         context::Context,
         status::{NetworkStatus, NodeStatus, Poller, State},
     },
-    testnet::{Member, Testnet, not_running, separates},
+    testnet::not_running,
 };
 use clap::Args;
 use client::{Client, api};
-use ledger::{hash::Address, store::disk::write_atomic, units::Power};
+use ledger::{hash::Address, store::disk::write_atomic};
 use serde_json::json;
 use std::time::Duration;
 
@@ -42,7 +41,13 @@ pub(super) fn run(context: &Context, args: &DivergeArgs) -> Result {
     })?;
     check_node(status.node(name).ok_or_else(|| not_running(name))?)?;
     let client = context.client_for(name)?;
-    check_quorum_without(&member, &testnet, &status, &client)?;
+    if !reaches_quorum_of_others(name, &testnet, &status, &client)? {
+        let message = format!(
+            "the other validators are no quorum without {name}, so no block would show the difference"
+        );
+        return Err(Failure::failed("cannot_diverge", message).help(
+"follow the remedies of `tintype testnet status`, or diverge a new node from `tintype testnet add`"));
+    }
 
     let names = Names::of(&context.dir);
     let account = names.address("alice").or_else(|_| first_account(&client))?;
@@ -91,38 +96,6 @@ fn check_node(node: &NodeStatus) -> Result {
     };
     Err(Failure::failed("cannot_diverge", format!("{name} {why}"))
         .help("choose another node, or see `tintype testnet status`"))
-}
-
-/// A difference shows only when the other validators certify a block that this node cannot follow.
-fn check_quorum_without(
-    member: &Member,
-    testnet: &Testnet,
-    status: &NetworkStatus,
-    client: &Client,
-) -> Result {
-    let name = &member.name;
-    let validators = validator_sets(client)?.after_next;
-    let partition = testnet.partition().unwrap_or_default();
-    let mut power = Power(0);
-    for other in testnet.members()? {
-        let votes = status.node(&other.name).is_some_and(|node| node.voting);
-        if votes
-            && other.name != *name
-            && !separates(&partition, name, &other.name)
-            && let Some(validator) = validators.get(&other.dir.validator_key()?.address())
-        {
-            power.0 += validator.power.0;
-        }
-    }
-    if validators.is_quorum(power) {
-        return Ok(());
-    }
-    let message = format!(
-        "the other validators are no quorum without {name}, so no block would show the difference"
-    );
-    Err(Failure::failed("cannot_diverge", message).help(
-        "follow the remedies of `tintype testnet status`, or diverge a new node from `tintype testnet add`",
-    ))
 }
 
 /// A restored testnet may lack the usual names.

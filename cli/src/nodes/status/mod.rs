@@ -217,10 +217,17 @@ impl Poller {
         {
             all.push(NodePlace::of_known(first).advice(first.name(), RemedyKind::Heal.into()));
         }
+        let knows_diverged = status.nodes.iter().any(|node| node.alarm.is_some());
         for node in &status.nodes {
             // The launcher shows its nodes while they start and sync, which needs no remedy.
-            let hides_wait = self.given.is_none() && node.problems.is_empty();
-            let is_shown = |advice: &&Advice| !hides_wait || advice.remedy.kind != RemedyKind::Wait;
+            let is_launching = self.given.is_none() && node.problems.is_empty();
+            let blames_diverged =
+                knows_diverged && node.alarm.is_none() && node.open_dispute().is_some();
+            let is_shown = |advice: &&Advice| match advice.remedy.kind {
+                RemedyKind::Wait => !is_launching,
+                RemedyKind::Inspect => !(blames_diverged || is_launching && node.http.is_none()),
+                _ => true,
+            };
             all.extend(node.remedies.iter().filter(is_shown).cloned());
         }
         remedies::merged(all.into_iter())

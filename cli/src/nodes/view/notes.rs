@@ -73,13 +73,19 @@ fn by_text(
 }
 
 fn tolerance_text(status: &NetworkStatus) -> String {
-    // The nodes need some seconds to miss the votes that a partition keeps from them.
+    // The nodes need some seconds to miss the votes of a node that is cut off or has diverged.
     let is_partitioned = status
         .faults
         .iter()
         .any(|fault| matches!(fault, TestnetFault::Partition(_)));
+    let has_diverged = status
+        .nodes
+        .iter()
+        .any(|node| node.validator && node.alarm.is_some());
     let figure = status.absence.fault_tolerance.as_ref();
-    let Some(figure) = figure.filter(|figure| !is_partitioned || figure.absent_power.0 > 0) else {
+    let Some(figure) =
+        figure.filter(|figure| !(is_partitioned || has_diverged) || figure.absent_power.0 > 0)
+    else {
         return "unknown".into();
     };
     let verdict = match figure.spare_validators {

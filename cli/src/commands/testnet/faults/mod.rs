@@ -6,15 +6,20 @@
 mod units;
 
 use crate::{
+    commands::changes::validator_sets,
     failure::{Failure, Result},
     nodes::{
         context::Context,
         status::{NetworkStatus, NodeStatus, Poller, State},
     },
-    testnet::{Testnet, lock},
+    testnet::{Testnet, lock, separates},
 };
 use clap::{ArgGroup, Args};
-use client::api::{Partition, SlowLink, TestnetFault};
+use client::{
+    Client,
+    api::{Partition, SlowLink, TestnetFault},
+};
+use ledger::units::Power;
 use node::config::write_faults;
 use serde_json::json;
 use std::{collections::BTreeSet, time::Duration};
@@ -132,6 +137,14 @@ pub(super) fn heal(context: &Context) -> Result {
         }
     }
     print_faults(context, &status.faults);
+    for fault in &status.faults {
+        if let TestnetFault::Diverged(changed) = fault {
+            let node = &changed.node;
+            context.out.note(&format!(
+                "repair {node} with `tintype testnet restart {node}`"
+            ));
+        }
+    }
     Ok(())
 }
 
@@ -159,6 +172,29 @@ pub(super) fn check_supported(node: &NodeStatus) -> Result {
     );
     Err(Failure::failed("faults_unsupported", message)
         .help(format!("restart it with `tintype testnet restart {name}`")))
+}
+
+/// Whether the other voting validators on the side of the node `name` are a quorum.
+pub(super) fn reaches_quorum_of_others(
+    name: &str,
+    testnet: &Testnet,
+    status: &NetworkStatus,
+    client: &Client,
+) -> Result<bool> {
+    let validators = validator_sets(client)?.after_next;
+    let partition = testnet.partition().unwrap_or_default();
+    let mut power = Power(0);
+    for other in testnet.members()? {
+        let votes = status.node(&other.name).is_some_and(|node| node.voting);
+        if votes
+            && other.name != name
+            && !separates(&partition, name, &other.name)
+            && let Some(validator) = validators.get(&other.dir.validator_key()?.address())
+        {
+            power.0 += validator.power.0;
+        }
+    }
+    Ok(validators.is_quorum(power))
 }
 
 fn inject(
