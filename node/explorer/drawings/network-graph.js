@@ -6,6 +6,7 @@
 import { h } from '../lib/element.js';
 import { duration, shortened } from '../lib/text.js';
 import { colorOf, drawing } from './drawing.js';
+import { drawLink } from './links.js';
 
 /** Without a block for this time, nobody can say who proposes. */
 const PROPOSES_MAX_MS = 3000;
@@ -72,9 +73,9 @@ export function networkGraph(summary) {
     const radius = nodes.length > NAMED_MAX ? 11 : nodes.length > 6 ? 17 : 25;
     const margin = { x: isNamed ? Math.max(radius + (width < 400 ? 82 : 95), width / 2 - 190) : radius + 8, y: radius + 8 };
     const at = places(nodes, width, height, margin);
+    const ends = nodes.map((node, index) => ({ ...at[index], name: node.name, isFailing: isFailing(node) }));
     return [
-      nodes.length <= NAMED_MAX &&
-        nodes.flatMap((a, i) => nodes.slice(i + 1).map((b, j) => line(at[i], at[i + 1 + j], isFailing(a) || isFailing(b)))),
+      isNamed && h('g', null, ends.flatMap((a, index) => ends.slice(index + 1).map((b) => drawLink(summary.faults, a, b)))),
       h(
         'g',
         { class: 'movement' },
@@ -85,10 +86,7 @@ export function networkGraph(summary) {
   });
 }
 
-/** @typedef {{ x: number, y: number }} Point */
-
-/** @type {(a: Point, b: Point, isBroken: boolean) => Content} */
-const line = (a, b, isBroken) => h('path', { class: isBroken ? 'link broken' : 'link', d: `M${a.x} ${a.y}L${b.x} ${b.y}` });
+/** @typedef {import('./links.js').Point} Point */
 
 /** @type {(node: NetworkNode, at: Point, radius: number, doing: string | null, isLeft: boolean) => Content} */
 function drawNode(node, { x, y }, radius, doing, isLeft) {

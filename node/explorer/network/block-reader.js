@@ -102,9 +102,12 @@ export class BlockReader {
     if (this.#waiting.length > WAITING_MAX) this.#skipOne();
   }
 
-  /** Leaves a node that stopped answering, or that has begun a new chain. Its stream may stay open, and silent. */
+  /** Leaves a node that stopped answering, is cut off, or has begun a new chain. Its stream may stay open, and silent. */
   useOtherNode() {
-    if (this.#stream.nodes[0] !== this.#network.urls[0] && this.#network.hasFailed(this.#stream.nodes[0])) this.#connection.abort();
+    const { urls, blocks, height } = this.#network;
+    const [first] = this.#stream.nodes;
+    const missesBlocks = blocks.last && height > blocks.last.height + 1;
+    if (missesBlocks || (first !== urls[0] && this.#network.hasFailed(first))) this.#connection.abort();
   }
 
   /** The chain went back, or the node has begun a new one. */

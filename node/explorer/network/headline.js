@@ -2,9 +2,11 @@
 // That figure is the one that the nodes serve (`fault_tolerance`), or unknown.
 
 import { asSentence, counted, listed } from '../lib/text.js';
+import { HEAL, isCut } from './faults.js';
+import { isQuorum } from './quorum.js';
 
 /** @typedef {import('./nodes.js').Condition} Condition */
-/** @typedef {{ text: string, isWrong?: boolean }} Part a part of the sentence; `isWrong` is shown in red */
+/** @typedef {{ text: string, isWrong?: boolean, isCommand?: boolean }} Part a part of the sentence; `isWrong` is shown in red */
 
 /** An idle chain pauses for a second or more between its blocks. */
 const PAUSE_MAX_MS = 12_000;
@@ -31,6 +33,11 @@ const NUMBERS = ['none', 'one', 'two', 'three', 'four', 'five', 'six', 'seven', 
 /** These will pass. @type {Condition[]} */
 const HARMLESS = ['joining', 'behind', 'starting'];
 
+/** Healing a partition does not make such a node vote. @type {Condition[]} */
+const FAILED = ['down', 'lost', 'diverged', 'outdated'];
+
+const FAULTS = { partition: 'a partition', link: 'slow links', diverged: 'a diverged node' };
+
 /** @type {(number: number) => string} */
 const inWords = (number) => NUMBERS[number] ?? `${number}`;
 
@@ -40,9 +47,32 @@ export function headline(summary) {
   const differing = agreement.rows.filter(({ cells }) => cells.findLast((cell) => cell !== 'none') === 'differs');
   const names = differing.map(({ number }) => nodes[number].name);
   const another = { text: ` ${listed(names).join('')} ${names.length === 1 ? 'has' : 'have'} another state.`, isWrong: true };
-  const chain = describeChain(summary);
+  const chain = describePartitionStall(summary) ?? [...describeChain(summary), ...mentionFaults(summary)];
   if (names.length > 0) return [...chain, another];
   return chain[0].text === RUNNING ? [...chain, ...describeProblems(nodes), ...describeNotices(nodes)] : chain;
+}
+
+/** Null unless a partition leaves no group with a quorum. @type {(summary: Summary) => Part[] | null} */
+function describePartitionStall({ faults, nodes, last, now }) {
+  const partition = faults.find((fault) => fault.kind === 'partition');
+  const validators = nodes.filter(({ isValidator }) => isValidator);
+  if (!partition || !last || now - last.arrived <= STOP_MS) return null;
+  const failed = validators.filter(({ condition }) => FAILED.includes(condition));
+  const working = validators.filter((node) => !failed.includes(node));
+  const groups = working.map((a) => working.filter((b) => !isCut(faults, a.name, b.name) && !isCut(faults, b.name, a.name)));
+  if (!isQuorum(working, validators) || groups.some((group) => isQuorum(group, validators))) return null;
+  return [
+    { text: `A ${partition.one_way ? 'one-way ' : ''}partition has stalled the chain. `, isWrong: true },
+    ...(failed.length > 0 ? [...describe(failed), { text: '. ' }] : []),
+    { text: 'No group has more than two thirds of the voting power. To resume, run ' },
+    { text: HEAL, isCommand: true },
+  ];
+}
+
+/** The legend of the network has the details. @type {(summary: Summary) => Part[]} */
+function mentionFaults({ faults }) {
+  const kinds = [...new Set(faults.map(({ kind }) => FAULTS[kind]))];
+  return kinds.length > 0 ? [{ text: ` The testnet simulates ${listed(kinds).join('')}.` }] : [];
 }
 
 /** What needs an operator although blocks come. Absent and outdated nodes are named already. @type {(nodes: NetworkNode[]) => Part[]} */

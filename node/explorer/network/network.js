@@ -4,7 +4,8 @@
 import { isSent } from '../../clients/javascript/src/meaning.js';
 import { Blocks } from './blocks.js';
 import { Certificates } from './certificates.js';
-import { describeNodes, findWitness } from './nodes.js';
+import { activeFaults } from './faults.js';
+import { describeNodes, findWitness, isLeftBehind } from './nodes.js';
 import { validatorsNeeded } from './quorum.js';
 import { Roots } from './roots.js';
 
@@ -107,10 +108,11 @@ export class Network {
 
   /**
    * The nodes to ask: those that answer, or else all. A client asks each of them for what the first
-   * one lacks, and one behind a firewall would hold up every search.
+   * one lacks, and one behind a firewall would hold up every search. Nodes that are cut off come last.
    */
   get urls() {
     const { answering } = this;
+    answering.sort((a, b) => Number(isLeftBehind(a, answering)) - Number(isLeftBehind(b, answering)));
     return (answering.length > 0 ? answering : this.endpoints).map(({ url }) => url);
   }
 
@@ -230,6 +232,7 @@ export class Network {
       certificate: this.#readable.certificate,
       movement: this.certificates.moving(now),
       problems: [...new Set(this.answering.flatMap(({ status }) => status.problems))],
+      faults: activeFaults(this.answering.map(({ status }) => status)),
       urls: this.urls,
       transactions: [...this.pending.filter(({ id }) => !this.#transactions.some((one) => one.id === id)), ...this.#transactions],
       agreement: this.roots.compare(nodes),

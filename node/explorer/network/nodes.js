@@ -36,9 +36,14 @@ import { short } from '../lib/text.js';
 
 /** A node that was just added answers after this time. */
 const NEW_MS = 10_000;
+const LAG_MAX_MS = 3000;
 
 /** Whether a node has seen no new block for some seconds. @type {(status: any) => boolean} */
 const isStanding = (status) => (status?.stands_still_seconds ?? null) !== null;
+
+/** Whether the chain continues without a node. @type {(endpoint: Endpoint, all: Endpoint[]) => boolean} */
+export const isLeftBehind = ({ status, behind }, all) =>
+  behind > 1 && all.some((other) => other.status.block_time > status.block_time + LAG_MAX_MS);
 
 /** Its answer is a moment old. @type {(endpoint: Endpoint, blocksPerSecond: number) => boolean} */
 const isBehind = ({ behind }, blocksPerSecond) => behind > 3 + 2 * blocksPerSecond;

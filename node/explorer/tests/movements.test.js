@@ -22,11 +22,17 @@ test('a transaction and the collector of its fee list their movements, or what t
   const next = await pay();
   await shows(page, next.id.slice(0, 8), 'tr');
   assert.deepEqual(await rows.locator('td.id').allInnerTexts(), [next.id.slice(0, 8), id.slice(0, 8)]);
+  const { time } = await client.block(height);
+  const when = `time[datetime="${new Date(time).toISOString()}"]`;
+  await rows.last().locator(when).waitFor();
+  await openAnew(page, `/account/${'ab'.repeat(32)}`);
+  await page.getByRole('table', { name: 'Transactions' }).locator(when).waitFor();
 
   await alterAnswers(page, (answer, { pathname, searchParams }) => {
     if (!pathname.endsWith('/movements')) delete answer.movements;
     else if (searchParams.get('since') === '1') {
       answer.missing = [{ from: 1, to: height - 1 }];
+      answer.movements[0].time = Number.MAX_SAFE_INTEGER;
       answer.movements[0].kind = '<b>gift</b>';
     }
   });

@@ -7,6 +7,7 @@ import { activity } from '../drawings/network-graph.js';
 import { textOf } from '../lib/element.js';
 import { Names } from '../lib/names.js';
 import { findBarrier } from '../network/access.js';
+import { describeFault, isCut, isSlow } from '../network/faults.js';
 import { headline } from '../network/headline.js';
 import { Network } from '../network/network.js';
 import { validatorsNeeded } from '../network/quorum.js';
@@ -358,4 +359,48 @@ test('before the first block, the first line says what the nodes wait for', () =
   network.add([listed('node0')]);
   network.answered(urlOf('node0'), statusOf('node0', { height: 0, ready: false, problems: ['waiting for the genesis time'] }), START);
   assert.equal(sentence(network, 100), 'The chain has no block yet. Waiting for the genesis time.');
+});
+
+const partition = (/** @type {string} */ groups, one_way = false) => ({ kind: 'partition', groups: groups.split(' ').map((group) => group.split(',')), one_way });
+const slow = (/** @type {string[]} */ nodes, delay_ms, rate_bits_per_second) => ({ kind: 'link', nodes, delay_ms, rate_bits_per_second });
+
+test('the first line blames a partition only if healing it would resume the chain', () => {
+  const advice = 'No group has more than two thirds of the voting power. To resume, run tintype testnet heal';
+  const network = testnet(4);
+  says(network, 'node0', { faults: [partition('node0,node1')], ...figure(4, 2, 3) });
+  assert.equal(sentence(network, 20_000), `A partition has stalled the chain. ${advice}`);
+  says(network, 'node0', { faults: [partition('node0,node1', true)] });
+  assert.equal(sentence(network, 2000), `A one-way partition has stalled the chain. ${advice}`);
+  says(network, 'node0', { faults: [partition('node3 node2', true), slow([], 50, null)] });
+  assert.equal(sentence(network, 2000), `${FINE} The testnet simulates a partition and slow links.`);
+  says(network, 'node0', { faults: [partition('node3')] });
+  kill(network, 'node1', 100);
+  assert.equal(sentence(network, 2000), `A partition has stalled the chain. node1 does not answer this page. ${advice}`);
+  kill(network, 'node2', 100);
+  assert.match(sentence(network, 20_000), /^The chain stands still. node1 and node2 .* simulates a partition.$/);
+});
+
+test('faults have the words of the command line, and affect only their links', () => {
+  for (const [fault, words] of [
+    [partition('node3'), 'partition: node3 | all other nodes'],
+    [partition('node0 node1'), 'partition: node0 | node1'],
+    [slow([], 50, null), 'slow links between all nodes: delay 50 ms'],
+    [slow(['node3'], null, 1500), 'slow links of node3: uplink 1.5 kbit/s'],
+    [slow(['node0', 'node1'], 50, 5e6), 'slow link between node0 and node1: delay 50 ms, rate 5 Mbit/s'],
+  ])
+    assert.equal(describeFault(fault), words);
+  const affected = (isAffected, fault) => ['ab', 'ba', 'bc', 'cd'].filter(([from, to]) => isAffected([fault], from, to));
+  assert.deepEqual(affected(isCut, partition('a b')), ['ab', 'ba', 'bc']);
+  assert.deepEqual(affected(isCut, partition('a b', true)), ['ab']);
+  assert.deepEqual(affected(isSlow, slow(['a', 'b'], 50, null)), ['ab', 'ba']);
+});
+
+test('a diverged node lists its own fault, and unknown or malformed faults are ignored', () => {
+  const network = testnet(4);
+  says(network, 'node0', { faults: [{ kind: 'flood' }, null, { kind: 'link' }, { kind: 'partition', groups: [1] }] });
+  says(network, 'node1', { faults: [{ kind: 'diverged', node: 'node1; echo' }] });
+  assert.equal(sentence(network, 100), FINE);
+  says(network, 'node2', { faults: [{ kind: 'diverged', node: 'node2' }] });
+  const page = now.show(/** @type {any} */ ({ network: network.summary(START), names: new Names(), samples: new Samples() }));
+  assert.match(textOf(page), /simulates a diverged node.*To end this fault, run tintype testnet restart node2/);
 });

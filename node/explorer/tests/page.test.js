@@ -265,6 +265,40 @@ test('without cryptography, the page works and says that nothing is verified', a
   await shows(page, new RegExp(`ssh -L.*http:.*#chain=${testnet.chain}`, 's'));
 });
 
+test('the page draws slow and cut links, and explains the stall until the partition is healed', async (t) => {
+  t.after(() => testnet.run('testnet', 'heal'));
+  const page = await open(t, '');
+  const links = (/** @type {string} */ kind) => page.locator(`.network-graph .link.${kind}`).count();
+  await testnet.run('testnet', 'link', 'node3', '--delay', '50ms', '--rate', '5mbit');
+  await shows(page, 'slow links of node3: delay 50 ms, uplink 5 Mbit/s', '.faults');
+  await shows(page, /The chain is running.*The testnet simulates slow links/, 'h1');
+  assert.equal(await links('slow'), 3);
+
+  await testnet.run('testnet', 'partition', 'node3', '--one-way');
+  await shows(page, 'one-way partition: messages from node3 to all other nodes are lost', '.faults');
+  assert.deepEqual([await links('one-way'), await links('cut')], [3, 0]);
+
+  // The page's own node still answers, but the blocks must come from another one.
+  await testnet.run('testnet', 'partition', 'node0');
+  await testnet.run('tx', 'transfer', 'carol', 'dave', '76', '--node', testnet.nodes[1].http);
+  await shows(page, 'carol sent 76 to dave', '.live');
+  await shows(page, /The chain is running.*simulates.* a partition/, 'h1');
+
+  await testnet.run('testnet', 'partition', 'node0,node1', 'node2,node3');
+  await shows(page, 'partition: node0, node1 | node2, node3', '.faults');
+  await shows(page, /A partition has stalled the chain.*tintype testnet heal/, 'h1');
+  assert.deepEqual([await links('cut'), await links('slow')], [4, 1]);
+  assert.doesNotMatch(await page.locator('main').innerText(), /restore/i);
+
+  await testnet.run('testnet', 'heal');
+  const { height } = await alice.send({ kind: 'transfer', to: bob, amount: 1 });
+  await page.locator('.faults').waitFor({ state: 'detached' });
+  await shows(page, 'The chain is running. It would survive', 'h1');
+  assert.deepEqual([await links('cut'), await links('slow')], [0, 0]);
+  await page.goto(`${testnet.url}/#/block/${height}`);
+  await shows(page, /^round(0 \(the first attempt|(\d+) \(after \2 failed round)/, 'dl div');
+});
+
 test('a joining node fills chunk by chunk', async (t) => {
   const page = await open(t, '', { isAlone: true });
   const sync = { mode: 'snapshot', height: 20, chunks_done: 3, chunks_total: 12, bytes_per_second: 48e6, seconds_left: 3, peers: 3 };

@@ -63,7 +63,7 @@ export const block = {
           ['state root', hash(found.state_root)],
           ['block before', isFirst ? 'not kept' : height > 1 ? blockLink(height - 1) : 'the genesis'],
           ['protocol', count(found.protocol_version)],
-          ['failed rounds', round > 0 ? count(round) : null],
+          ['round', `${count(round)} (${round > 0 ? `after ${counted(round, 'failed round')}` : 'the first attempt'})`],
         ]),
       ),
     ];

@@ -62,7 +62,7 @@ export const history = {
       'list',
       title,
       note,
-      found.length > 0 ? transactions(found, names) : !isCut && empty('There is none.'),
+      found.length > 0 ? transactions(found, names, { hasTimes: true }) : !isCut && empty('There is none.'),
       isCut && h('p', { class: 'caption' }, `This history ${begins}. No node that was asked has searched the blocks ${gaps}.`),
       next && h('button', { onclick: more }, 'Show older ones'),
       error && h('p', { class: 'problem' }, `The node did not answer this: ${error.message}.`),

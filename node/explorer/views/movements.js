@@ -5,7 +5,7 @@ import { h } from '../lib/element.js';
 import { link } from '../lib/routes.js';
 import { account, foreign, notes } from '../lib/sentences.js';
 import { count, listed, short, shortened } from '../lib/text.js';
-import { block, card, command, empty, rows } from './parts.js';
+import { block, card, command, empty, rows, timeCell } from './parts.js';
 
 /** @typedef {import('../../clients/javascript/src/movements.js').Movement} Movement */
 /**
@@ -79,6 +79,7 @@ export const movementsOfAccount = {
         h('td', { class: 'id' }, h('a', { href: link('transaction', id), title: id }, h('code', null, short(id)))),
         h('td', { class: 'what' }, words(movement, names), notes(movement)),
         h('td', { class: 'number' }, `${change > 0 ? '+' : ''}${names.amount(change)}`),
+        timeCell(movement.time),
         h('td', { class: 'number' }, block(height)),
       );
     };

@@ -4,12 +4,14 @@ import { chart } from '../drawings/chart.js';
 import { chunkGrid } from '../drawings/chunk-grid.js';
 import { colorOf } from '../drawings/drawing.js';
 import { flow, isQuiet } from '../drawings/flow.js';
+import { linkSample } from '../drawings/links.js';
 import { networkGraph } from '../drawings/network-graph.js';
 import { h } from '../lib/element.js';
 import { link } from '../lib/routes.js';
 import { account } from '../lib/sentences.js';
 import { count, counted, duration, listed, rough, size } from '../lib/text.js';
 import { isLoopback } from '../network/access.js';
+import { describeFault, HEAL } from '../network/faults.js';
 import { headline } from '../network/headline.js';
 import { agreement } from './agreement.js';
 import { blockTable } from './blocks.js';
@@ -38,11 +40,11 @@ export const now = {
         h(
           'span',
           { role: 'status' },
-          headline(network).map(({ text, isWrong }) => h('span', { class: isWrong ? 'bad' : null }, text)),
+          headline(network).map(({ text, isWrong, isCommand }) => (isCommand ? command(text) : h('span', { class: isWrong ? 'bad' : null }, text))),
         ),
         figures(network),
       ),
-      card('graph', 'Network', composition(network), networkGraph(network), lastBlock(context)),
+      card('graph', 'Network', composition(network), networkGraph(network), faultLegend(network), lastBlock(context)),
       card(
         'waiting',
         'Waiting, then final',
@@ -94,6 +96,18 @@ function composition({ nodes }) {
     ' · ',
     h('a', { href: link('nodes') }, unseen > 0 ? `${unseen} cannot be asked from here →` : 'outages →'),
   ];
+}
+
+/** @type {(network: Summary) => Content} */
+function faultLegend({ faults }) {
+  if (faults.length === 0) return null;
+  const remedies = new Set(faults.map((fault) => (fault.kind === 'diverged' ? `tintype testnet restart ${fault.node}` : HEAL)));
+  return h(
+    'div',
+    { class: 'faults' },
+    faults.map((fault) => h('p', { class: 'caption' }, linkSample(fault), describeFault(fault))),
+    h('p', { class: 'caption' }, `To end ${faults.length === 1 ? 'this fault' : 'these faults'}, run `, listed([...remedies].map(command))),
+  );
 }
 
 /** @type {(context: Context) => Content} */

@@ -108,18 +108,24 @@ export const columns = (label, titles, rows) =>
     ),
   );
 
-/** A list of transactions as sentences, which can have a `remark`. @type {(transactions: any[], names: Names) => Content} */
-export const transactions = (transactions, names) =>
+/** The time is unverified, so it may be no valid date. @type {(ms: number) => Content} */
+export const timeCell = (ms) => h('td', { class: 'number moment' }, !Number.isNaN(new Date(ms).getTime()) && time(ms));
+
+/**
+ * A list of transactions as sentences, which can have a `remark`.
+ * @type {(transactions: any[], names: Names, options?: { hasTimes?: boolean }) => Content}
+ */
+export const transactions = (transactions, names, { hasTimes = false } = {}) =>
   rows(
     'Transactions',
-    transactions.map((transaction) => row(transaction, names)),
+    transactions.map((transaction) => row(transaction, names, hasTimes)),
   );
 
 /** Where a transaction is that is in no block, by its status. @type {Record<string, string>} */
 const PLACES = { pending: 'waiting', failed: 'no block' };
 
-/** @type {(transaction: any, names: Names) => Content} */
-function row(transaction, names) {
+/** @type {(transaction: any, names: Names, hasTime: boolean) => Content} */
+function row(transaction, names, hasTime) {
   const { id, height, outcome, operations, status, remark } = transaction;
   const hasFailed = outcome && outcome !== 'applied';
   return h(
@@ -132,6 +138,7 @@ function row(transaction, names) {
       operations ? sentence(transaction, names) : h('span', { class: 'soft' }, 'content unknown'),
       remark && h('span', { class: 'soft' }, ' · ', remark),
     ),
+    hasTime && timeCell(transaction.time),
     h('td', { class: 'number' }, height ? block(height) : (PLACES[status] ?? 'unknown')),
   );
 }
