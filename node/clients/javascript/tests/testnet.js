@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Key } from '../src/index.js';
 
-const PROGRAM = process.env.TINTYPE ?? fileURLToPath(new URL('../../../../target/release/tintype', import.meta.url));
+export const PROGRAM = process.env.TINTYPE ?? fileURLToPath(new URL('../../../../target/release/tintype', import.meta.url));
 
 const PORTS_PER_RANGE = 32;
 
@@ -19,7 +19,7 @@ const PORTS_PER_RANGE = 32;
  * As in tests/harness/python/harness/program.py, a socket below the range keeps other tests away, here until the process ends.
  * @returns {Promise<number>}
  */
-async function reservePorts() {
+export async function reservePorts() {
   const first = 12_000 + PORTS_PER_RANGE * Math.floor(Math.random() * (12_000 / PORTS_PER_RANGE));
   const servers = Array.from({ length: PORTS_PER_RANGE }, (_, index) => createServer().listen(first + index, '127.0.0.1').unref());
   const isFree = (await Promise.allSettled(servers.map((server) => once(server, 'listening')))).every(({ status }) => status === 'fulfilled');

@@ -2,7 +2,19 @@
 a node."""
 
 from .access import replace_key, set_program_owner, set_space_owner
-from .answers import Account, Block, BlockEvent, Members, Record, Remedy, Space, Status, TransactionDetail, TransactionStatus
+from .answers import (
+    Account,
+    Block,
+    BlockEvent,
+    Fault,
+    Members,
+    Record,
+    Remedy,
+    Space,
+    Status,
+    TransactionDetail,
+    TransactionStatus,
+)
 from .client import Client
 from .errors import (
     BlocksUndoneWarning,
@@ -88,6 +100,7 @@ __all__ = [
     "Delete",
     "Deploy",
     "Error",
+    "Fault",
     "Genesis",
     "History",
     "InputError",

@@ -40,6 +40,28 @@ class Remedy:
 
 
 @dataclass(frozen=True)
+class Fault:
+    """A fault that `tintype testnet` has injected. The fields of other kinds are empty or `None`."""
+
+    kind: str
+    """`partition`, `link` or `diverged`. Later nodes may add kinds."""
+    groups: tuple[tuple[str, ...], ...] = ()
+    """The groups of a `partition`. Nodes that are not named form one more group."""
+    one_way: bool | None = None
+    """Whether a `partition` drops only the messages from its first group to all other nodes."""
+    nodes: tuple[str, ...] = ()
+    """A `link` fault slows the link between two nodes, the links of one, or all links if empty."""
+    delay_ms: U64 | None = None
+    """The delay of a `link` in each direction."""
+    rate_bits_per_second: U64 | None = None
+    """The limit of each `link`, or of the whole uplink if `nodes` has one name."""
+    node: str | None = None
+    """The node that has `diverged`. Only that node lists the fault."""
+    account: Hash | None = None
+    """The account whose balance was changed on `node`."""
+
+
+@dataclass(frozen=True)
 class Status:
     """The state of a node. Nothing of it is proven."""
 
@@ -58,6 +80,8 @@ class Status:
     """The least harmful first. `None` from a node of an earlier release."""
     notices: tuple[str, ...] | None = field(default=None, compare=False)
     """What is worth knowing although nothing is wrong, such as a saturated link."""
+    faults: tuple[Fault, ...] | None = field(default=None, compare=False)
+    """The active faults. `None` from a node outside a testnet, or of an earlier release."""
 
 
 @dataclass(frozen=True)
