@@ -191,6 +191,12 @@ impl From<ledger::keys::DeviceError> for Failure {
     }
 }
 
+impl From<node::diagnosis::FolderFault> for Failure {
+    fn from(fault: node::diagnosis::FolderFault) -> Self {
+        Self::new(Exit::Failed, fault.code, fault.message).help(fault.help)
+    }
+}
+
 impl From<StoreError> for Failure {
     fn from(error: StoreError) -> Self {
         error::store_error(error).into()

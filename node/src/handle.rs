@@ -175,6 +175,8 @@ pub trait Backend: StateReader + Send + Sync + 'static {
     fn signer(&self) -> Option<api_types::SignerStatus>;
     fn remedies(&self) -> Vec<api_types::Remedy>;
     fn notices(&self) -> Vec<String>;
+    /// How long ago the newest vote of another validator arrived.
+    fn last_vote_age(&self, validator: &PublicKey) -> Option<Duration>;
     /// `None` unless this node belongs to a testnet.
     fn faults(&self) -> Option<Vec<api_types::TestnetFault>>;
     /// Why nothing that this node has of the chain may be served: the chain has left its branch, or

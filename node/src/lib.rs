@@ -5,6 +5,7 @@
 pub mod api;
 pub mod audit;
 pub mod config;
+pub mod diagnosis;
 mod digest_map;
 pub mod directory;
 mod fair_queue;

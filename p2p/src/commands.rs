@@ -71,6 +71,8 @@ pub(crate) struct SharedState {
     preferred: Mutex<(Vec<Peer>, bool)>,
     /// The last argument of [`crate::Network::introduce`], until the task takes it.
     pub(crate) introduced: Mutex<Vec<(Peer, Vec<Multiaddr>)>>,
+    /// The peer that last reported another process with this node's key, and when that expires.
+    pub(crate) shared_key: Mutex<Option<(Peer, std::time::Instant)>>,
     stand_ins: Mutex<StandIns>,
 }
 

@@ -165,6 +165,12 @@ impl Network {
         self.0.shared.admission.has_notice(Notice::OtherChain)
     }
 
+    /// A preferred peer that says it is also connected to another process with this node's key.
+    pub fn witness_of_shared_key(&self) -> Option<Peer> {
+        let (peer, expires_at) = (*lock(&self.0.shared.shared_key))?;
+        (Instant::now() < expires_at).then_some(peer)
+    }
+
     /// Says which node stands for each validator whose key is with a signer.
     pub fn set_stand_ins(&self, nodes: HashMap<PublicKey, Peer>) {
         self.0.shared.set_stand_ins(nodes);

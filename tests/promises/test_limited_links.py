@@ -63,6 +63,20 @@ class LimitedLinks(unittest.TestCase):
             )
             self.assertTrue(nodes("verify roots", nodes.validators)["agree"])
 
+    def test_a_validator_that_is_cut_off_is_not_told_to_restore(self):
+        with cluster(binary()) as nodes:
+            nodes.start_validators(uplink_mbit=None)
+            alone = nodes.validators[3]
+            program = alone.program(binary())
+            eventually("it knows the other APIs", lambda: len(program("status --dir node")["nodes"]) == 4)
+            alone.uplink.cut()
+            alone.downlink.cut()
+            eventually("by itself it suspects a stall", lambda: "restore" in str(nodes.status(alone)["remedies"]))
+            for command in ("status", "status --ready", "doctor"):
+                remedies = program.run(f"{command} --dir node")[1]["remedies"]
+                self.assertEqual(remedies[0]["kind"], "reconnect", command)
+                self.assertNotIn("restore", [remedy["kind"] for remedy in remedies], command)
+
     def import_beside_payments(self, nodes):
         rows = random_rows(ROWS)
         minimum = ROWS * ROW_BYTES * (len(nodes.validators) - 1)

@@ -5,11 +5,13 @@ use crate::{
     nodes::{
         context::Context,
         none_answers,
-        status::{NetworkStatus, NodeStatus, Poller, State},
+        remedies::NodePlace,
+        status::{NetworkStatus, NodeStatus, Poller, State, validators_without_new_vote},
         view,
     },
 };
 use clap::Args;
+use node::config::NodeDir;
 use std::time::{Duration, Instant};
 
 const WAIT_INTERVAL: Duration = Duration::from_millis(250);
@@ -25,7 +27,7 @@ pub struct StatusArgs {
     /// Fail only if one of these nodes does not answer or is not synced, whatever it reports of others
     #[arg(long)]
     pub ready: bool,
-    /// Ask again for up to this long, until the command would succeed
+    /// Ask again for up to this long, until the command would succeed and each validator has answered or cast a new vote
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(0..=86_400))]
     pub wait: Option<u64>,
     /// List each node's peers: who is connected, from where, and as what
@@ -45,23 +47,48 @@ pub fn run(context: &Context, args: &StatusArgs) -> Result {
         return view::watch_until_closed(out, &mut poller);
     }
     let mut poller = poller.patient();
-    let check = if args.ready {
+    if args.ready {
         poller = poller.without_found();
-        check_ready
-    } else {
-        check_health
-    };
-    let deadline = Instant::now() + Duration::from_secs(args.wait.unwrap_or(0));
-    let mut status = poller.poll()?;
-    while check(&status).is_err() && Instant::now() < deadline {
-        std::thread::sleep(WAIT_INTERVAL);
-        status = poller.poll()?;
     }
-    let checked = check(&status);
+    let begun = Instant::now();
+    let limit = Duration::from_secs(args.wait.unwrap_or(0));
+    let (status, checked) = loop {
+        let status = poller.poll().map_err(|failure| explain(context, failure))?;
+        let checked = if args.ready {
+            check_ready(&status)
+        } else if limit.is_zero() {
+            check_health(&status)
+        } else {
+            check_health(&status).and_then(|()| check_new_votes(&poller, &status, begun))
+        };
+        if checked.is_ok() || begun.elapsed() >= limit {
+            break (status, checked);
+        }
+        std::thread::sleep(WAIT_INTERVAL);
+    };
     if checked.is_ok() || !out.is_json() {
         out.result(&status, || view::render_for(out, &status));
     }
     checked.map_err(|failure| failure.with_details(&status))
+}
+
+/// A node whose settings or genesis cannot be read has no status, but it has remedies.
+fn explain(context: &Context, failure: Failure) -> Failure {
+    let dir = NodeDir::new(&context.dir);
+    if !dir.config_file().is_file() {
+        return failure;
+    }
+    NodePlace::of(&dir).explain_by_folder(&context.folder_name(), failure)
+}
+
+fn check_new_votes(poller: &Poller, status: &NetworkStatus, begun: Instant) -> Result {
+    let silent = validators_without_new_vote(poller, status, begun);
+    if silent.is_empty() {
+        return Ok(());
+    }
+    let message = format!("no new vote has arrived from {}", silent.join(", "));
+    Err(Failure::failed("unhealthy", message)
+        .help("start the validator, or give --wait more time than the chain needs for a block"))
 }
 
 /// # Errors

@@ -15,6 +15,7 @@ pub mod context;
 pub mod credentials;
 #[cfg(test)]
 pub(crate) mod fake_node;
+pub mod folder;
 pub mod found;
 pub mod others;
 pub mod proofs;

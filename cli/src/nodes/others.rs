@@ -2,7 +2,7 @@
 
 use super::{KnownNode, ask_all};
 use crate::{
-    failure::Result,
+    failure::{Failure, Result},
     output::table::{or_dash, table},
 };
 use client::{Client, api, paths};
@@ -31,6 +31,24 @@ pub struct OtherNode {
 }
 
 impl OtherNode {
+    /// Returns a validator that was found and votes, but whose API cannot be used. It signs its
+    /// roots, so the other nodes would report a difference.
+    pub(super) fn if_hidden(
+        node: &KnownNode,
+        failure: &Failure,
+        absence: &api::Absence,
+        is_own_running: bool,
+    ) -> Option<Self> {
+        let listed = &node.found()?.listed;
+        let votes = match &absence.absent_validators {
+            Some(absent) => absent
+                .iter()
+                .all(|one| Some(one.public_key) != listed.validator),
+            None => listed.connected && is_own_running,
+        };
+        Self::unasked(node, failure.message.clone()).filter(|_| votes && !listed.missing)
+    }
+
     /// `None` for a node that is configured.
     pub(super) fn unasked(node: &KnownNode, why: String) -> Option<Self> {
         let listed = &node.found()?.listed;

@@ -3,17 +3,26 @@
 //! Of a node's answer, only the kind and its typed arguments are used. So another host can choose
 //! among these commands, but cannot put words into one.
 
-use super::KnownNode;
+use super::{KnownNode, folder::FolderChecks};
 use crate::{failure::Failure, testnet::Testnet};
 use client::api::{Remedy, RemedyKind as Kind, RemedyValidator};
 use ledger::store::volume;
-use node::config::NodeDir;
+use node::{
+    config::NodeDir,
+    diagnosis::{Facts, diagnose},
+    platform::Process,
+};
 use serde::Serialize;
 use serde_json::json;
 use std::{
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
 };
+
+/// With `:?`, a shell refuses the whole line if the variable is not set.
+const REMOTE_FOLDER: &str = "\"${TINTYPE_DIR:?}\"";
+const MOVE_AWAY: &str = ". Move this folder's content to a folder of the node's user on a disk that \
+                         lasts, and set OLD to that";
 
 /// A remedy, with what to run and where.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -76,8 +85,7 @@ impl NodePlace {
             }
             (Kind::Restore, Self::Folder(dir)) => {
                 if has_fixed_path(dir) {
-                    remedy.action += ". Move this folder's content to a folder of the node's \
-                                      user on a disk that lasts, and set OLD to that";
+                    remedy.action += MOVE_AWAY;
                 }
                 remedy.action += ". Set SOURCES to the backup and to copies of the other nodes' \
                                   folders, the same on all hosts. Leave out each --validator that \
@@ -92,6 +100,10 @@ impl NodePlace {
                 remedy.action += ". Each validator's own host prints its command";
                 "validators"
             }
+            (Kind::JoinNewChain, Self::Folder(dir)) if has_fixed_path(dir) => {
+                remedy.action += MOVE_AWAY;
+                "node"
+            }
             (Kind::AddMember | Kind::RemoveMember | Kind::StartValidators, _) => "validators",
             _ => "node",
         };
@@ -103,21 +115,41 @@ impl NodePlace {
         }
     }
 
-    /// Adds a remedy to the error of a node that does not start.
-    pub fn explain(&self, node: &str, failure: Failure, kind: Kind) -> Failure {
-        let advice = self.advice(node, kind.into());
-        let help = match failure.help.is_empty() {
-            true => advice.lines().join("; "),
-            false => failure.help.to_string(),
+    /// Adds the remedies to the error of a node that does not start.
+    pub fn explain(&self, node: &str, mut failure: Failure, remedies: Vec<Remedy>) -> Failure {
+        let remedies: Vec<Advice> = remedies
+            .into_iter()
+            .map(|remedy| self.advice(node, remedy))
+            .collect();
+        if let Some(first) = remedies.first().filter(|_| failure.help.is_empty()) {
+            failure = failure.help(first.lines().join("; "));
+        }
+        failure.with_details(&json!({"remedies": remedies}))
+    }
+
+    /// Like [`Self::explain`], if the folder shows why its node does not start.
+    pub fn explain_by_folder(&self, node: &str, failure: Failure) -> Failure {
+        let (Self::Testnet(_, dir) | Self::Folder(dir)) = self else {
+            return failure;
         };
-        let details = json!({"remedies": [advice]});
-        failure.help(help).with_details(&details)
+        let diagnosis = diagnose(&Facts {
+            folder: FolderChecks::all(dir).faults(),
+            has_launcher: matches!(self, Self::Testnet(..)),
+            ..Facts::default()
+        });
+        match diagnosis.refusal {
+            Some(_) if failure.code == "node_ended" => {
+                self.explain(node, failure.help(""), diagnosis.remedies)
+            }
+            Some(_) => self.explain(node, failure, diagnosis.remedies),
+            None => failure,
+        }
     }
 
     fn folder(&self) -> String {
         match self {
             Self::Testnet(_, dir) | Self::Folder(dir) => quoted_path(dir.path()),
-            Self::Remote => "\"$TINTYPE_DIR\"".into(),
+            Self::Remote => REMOTE_FOLDER.into(),
         }
     }
 
@@ -152,6 +184,8 @@ impl NodePlace {
             Kind::Resync => once("--resync", &restart),
             Kind::VoteFrom => once(&format!("--vote-from {}", remedy.height?), &restart),
             Kind::Rejoin => format!("tintype join \"$LINE\" --key \"$KEY_FILE\" --dir {dir}"),
+            Kind::FinishJoin => format!("tintype join \"$LINE\" --dir {dir}"),
+            Kind::JoinNewChain => self.join_new_chain()?,
             Kind::AcceptHole => format!("rm {dir}/hole.json"),
             Kind::ClearEvidence => format!("mv {dir}/evidence {dir}/evidence-\"$(date +%s)\""),
             Kind::Inspect | Kind::Unknown => format!("tintype doctor --dir {dir}"),
@@ -179,16 +213,30 @@ impl NodePlace {
         let Self::Folder(dir) = self else {
             return None;
         };
-        Some(format!("kill -CONT {}", dir.process()?.pid))
+        let process = dir
+            .process()
+            .filter(|process| *process != Process::HIDDEN)?;
+        Some(format!("kill -CONT {}", process.pid))
+    }
+
+    fn join_new_chain(&self) -> Option<String> {
+        let (Self::Testnet(_, dir) | Self::Folder(dir)) = self else {
+            return Some(format!("tintype status --dir {REMOTE_FOLDER}"));
+        };
+        let (old, new) = old_and_new_folder(dir.path(), has_fixed_path(dir))?;
+        let config = dir.config().ok()?;
+        let mut command = format!("tintype join \"$LINE\" --key {old}/key --dir {new}");
+        command += &format!(" --name {}", quoted(&config.name));
+        command += &format!(" --http {}", quoted(&config.http.address.to_string()));
+        for address in &config.p2p.listen {
+            command += &format!(" --listen {}", quoted(address));
+        }
+        Some(command)
     }
 
     fn restore(&self, validators: &[RemedyValidator]) -> Option<String> {
         let begin = |folder: &Path, is_fixed: bool| {
-            let folder = quoted_path(&folder.canonicalize().ok()?);
-            let (old, new) = match is_fixed {
-                true => ("\"${OLD:?}\"".into(), folder),
-                false => (folder.clone(), folder + "-restored"),
-            };
+            let (old, new) = old_and_new_folder(folder, is_fixed)?;
             let options = format!("--genesis {old}/genesis.json --dir {new}");
             Some((format!("tintype restore {options} {old}"), old))
         };
@@ -228,9 +276,11 @@ impl Advice {
             .command
             .iter()
             .any(|line| line.contains("tintype node"));
+        let command = self.command.as_deref().unwrap_or_default();
+        let takes_over_key = self.remedy.kind == Kind::JoinNewChain && command.contains("--key");
         let run = match self.host {
             _ if self.remedy.kind == Kind::Heal => "run",
-            _ if is_own_process && restarts.contains(&self.remedy.kind) => {
+            _ if is_own_process && restarts.contains(&self.remedy.kind) || takes_over_key => {
                 "stop the node, and run on its host"
             }
             "signer" if self.remedy.kind != Kind::StartSigner => {
@@ -240,9 +290,13 @@ impl Advice {
             "validators" => "run on the validators' hosts",
             _ => "run on its host",
         };
+        let mut run = run.to_owned();
+        if command.contains(REMOTE_FOLDER) {
+            run += ", with TINTYPE_DIR set to its folder";
+        }
         let parts = [
             ("only if", &self.remedy.condition),
-            (run, &self.command),
+            (&run, &self.command),
             ("risk", &self.remedy.risk),
         ];
         let parts = parts.into_iter();
@@ -261,7 +315,8 @@ pub fn merged(all: impl Iterator<Item = Advice>) -> Vec<Advice> {
     all.sort_by_key(|advice| advice.remedy.kind);
     let subject = |advice: &Advice| (advice.remedy.kind, advice.remedy.key);
     all.dedup_by(|next, first| {
-        let is_for_all = first.host == "validators" || first.remedy.kind == Kind::Heal;
+        let is_for_all = first.host == "validators"
+            || matches!(first.remedy.kind, Kind::Heal | Kind::WaitForTime);
         next == first || is_for_all && subject(next) == subject(first)
     });
     all
@@ -272,13 +327,22 @@ pub fn lines(all: &[Advice]) -> Vec<String> {
     let of = |advice: &Advice| {
         let mut lines = advice.lines().into_iter();
         let head = lines.next().map(|text| match advice.remedy.kind {
-            Kind::Heal => format!("REMEDY  {text}"),
+            Kind::Heal | Kind::WaitForTime => format!("REMEDY  {text}"),
             _ => format!("REMEDY  {}: {text}", advice.node),
         });
         head.into_iter()
             .chain(lines.map(|line| format!("        {line}")))
     };
     all.iter().flat_map(of).collect()
+}
+
+/// The shell words for the folders of a node's old chain and its restored one.
+fn old_and_new_folder(folder: &Path, is_fixed: bool) -> Option<(String, String)> {
+    let folder = quoted_path(&folder.canonicalize().ok()?);
+    if is_fixed {
+        return Some(("\"${OLD:?}\"".into(), folder));
+    }
+    Some((folder.clone(), folder + "-restored"))
 }
 
 /// Whether the folder is that of a service or a container, which can use no other one beside it.

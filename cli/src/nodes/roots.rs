@@ -32,6 +32,17 @@ pub struct Roots {
     pub not_compared: Vec<String>,
     /// The further validators and members, which decide no exit code.
     pub others: Vec<OtherNode>,
+    /// Set if only one node answers, and is compared with this instead.
+    pub certificate: Option<CertifiedRoot>,
+}
+
+/// A state root that a quorum has signed.
+#[derive(Clone, Debug, Serialize)]
+pub struct CertifiedRoot {
+    pub height: Height,
+    pub root: StateRoot,
+    /// The names of the validators whose signatures the certificate contains.
+    pub signers: Vec<String>,
 }
 
 impl Roots {
@@ -85,9 +96,17 @@ pub fn compare_nodes(selection: &Selection, height: Option<Height>) -> Result<Ro
     let answers = ask_all(&selection.nodes, |node| {
         let client = node.client()?;
         node.status(&client, REMOTE_TIMEOUT)
-            .map(|answer| (client, with_node_key(answer)))
+            .map(|answer| (client, answer))
     });
-    let found: Vec<ChainId> = answers.iter().flatten().map(|(_, s)| s.chain_id).collect();
+    let own_absence = answers
+        .first()
+        .and_then(|own| Some(own.as_ref().ok()?.1.absence.clone()));
+    let mut hidden = Vec::new();
+    let found: Vec<ChainId> = answers
+        .iter()
+        .flatten()
+        .map(|(_, answer)| answer.status.chain_id)
+        .collect();
     let own = selection.has_remotes().then(|| chain_of(&selection.dir));
     let Some(chain) = selection.expected_chain(own.transpose()?.flatten(), &found) else {
         let failures: Vec<Failure> = answers.into_iter().filter_map(Result::err).collect();
@@ -99,7 +118,14 @@ pub fn compare_nodes(selection: &Selection, height: Option<Height>) -> Result<Ro
     let (mut answering, mut left_out, mut failures) = (Vec::new(), Vec::new(), Vec::new());
     for (node, answer) in selection.nodes.iter().zip(answers) {
         let name = without_passwords(node.name());
-        let (why, failure) = match answer {
+        if let (Err(failure), Some(absence)) = (&answer, &own_absence)
+            && !selection.is_given
+            && let Some(other) = OtherNode::if_hidden(node, failure, absence, true)
+        {
+            hidden.push(other);
+            continue;
+        }
+        let (why, failure) = match answer.map(|(client, answer)| (client, with_node_key(answer))) {
             Ok((client, status)) if status.chain_id == chain => {
                 answering.push((client, status));
                 continue;
@@ -126,7 +152,7 @@ pub fn compare_nodes(selection: &Selection, height: Option<Height>) -> Result<Ro
         .first()
         .map(|(client, status)| (client, status.height));
     Ok(Roots {
-        others: others::ask(&selection.others, reference),
+        others: [hidden, others::ask(&selection.others, reference)].concat(),
         missing: left_out.iter().map(|node| node.name.clone()).collect(),
         left_out,
         ..roots
@@ -277,6 +303,7 @@ fn compare_at(answering: &[(Client, api::Status)], height: Height) -> Result<Roo
         left_out: Vec::new(),
         not_compared: Vec::new(),
         others: Vec::new(),
+        certificate: None,
     })
 }
 

@@ -51,6 +51,11 @@ impl KeyToken {
         format!("{PREFIX}{}", hex::encode(signed))
     }
 
+    /// Whether the text has the form of a key token, whatever its chain.
+    pub fn resembles(text: &str) -> bool {
+        text.starts_with(PREFIX)
+    }
+
     /// `None` unless the text is a key token that its sender has signed for this chain.
     pub fn verified(text: &str, chain: &ChainId) -> Option<Self> {
         let mut bytes = [0; ENCODED_BYTES];

@@ -33,6 +33,9 @@ pub struct ListedNode {
     /// Whether it is a validator whose votes reach the node that answers neither directly nor through
     /// others. Only a validator can tell, and it does so before it reports an absence.
     pub missing: bool,
+    /// How long ago this validator's newest vote reached the node that answers. Missing if none has.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_vote_age_ms: Option<u64>,
 }
 
 impl ListedNode {
@@ -46,6 +49,7 @@ impl ListedNode {
             http: None,
             connected: false,
             missing: false,
+            last_vote_age_ms: None,
         }
     }
 }

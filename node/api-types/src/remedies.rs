@@ -15,8 +15,13 @@ use serde::{Deserialize, Serialize};
 #[non_exhaustive]
 pub enum RemedyKind {
     // The released kinds keep their numbers, which begin at 0.
-    Heal = -1,
-    KeepRunning,
+    Heal = -6,
+    SwitchFolder,
+    FinishJoin,
+    StopCopy,
+    JoinNewChain,
+    WaitForTime,
+    KeepRunning = 0,
     FreeSpace,
     FixFiles,
     SetClock,
@@ -81,11 +86,11 @@ pub struct Remedy {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub height: Option<Height>,
-    /// The time of the block before that height, in Unix milliseconds.
+    /// The time of the block before that height, or the time to wait for, in Unix milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub time: Option<TimestampMs>,
-    /// The node to admit or remove, or the one to take over from.
+    /// The node to admit or remove, the one to take over from, or the key that two nodes share.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub key: Option<PublicKey>,
@@ -146,6 +151,8 @@ impl Remedy {
                      which is so if {sign}"
                 )
             }
+RemedyKind::WaitForTime => format!("the clock is right, so it is not {} yet", self.time?),
+RemedyKind::JoinNewChain => "the chain was restored or replaced, and this node is not one of its first validators".into(),
             RemedyKind::HandOver => format!("the node {} stays down", self.key?.to_bech32()),
             RemedyKind::StartValidators => {
                 "one of them is stopped or cut off, and can return".into()
@@ -156,7 +163,7 @@ impl Remedy {
             RemedyKind::Resync => "a restart has not helped".into(),
             RemedyKind::AcceptHole => "no node that has these blocks will come back".into(),
             RemedyKind::ClearEvidence => "only one machine has that key now".into(),
-            RemedyKind::Restore => "no other remedy applies, on any validator".into(),
+            RemedyKind::Restore => "no validator still makes blocks, and no other remedy applies on any of them".into(),
             _ => return None,
         })
     }
@@ -166,6 +173,26 @@ impl RemedyKind {
     const fn action(self) -> &'static str {
         match self {
             Self::Heal => "End the partition and the limits on the testnet's links",
+            Self::SwitchFolder => {
+                "Keep this node stopped, and run the folder of the restored chain instead. If you \
+                 have abandoned that chain, start this node once with --resume-replaced"
+            }
+            Self::FinishJoin => {
+                "Finish the join, with the LINE that `tintype invite` prints on another node"
+            }
+            Self::StopCopy => {
+                "Stop one of the two nodes that share this key, and send its pending transactions \
+                 again. A second node gets a key of its own from `tintype join`"
+            }
+            Self::JoinNewChain => {
+                "Join the peers' chain with this node's key, and the LINE that `tintype invite` \
+                 prints on one of them. Copy your other settings, and start the new folder"
+            }
+            Self::WaitForTime => {
+                "Wait until the time of the last block, and read with `query --unverified` until \
+                 then. A testnet can also start over with `tintype testnet --fresh`, which deletes \
+                 its chain"
+            }
             Self::KeepRunning => {
                 "Do not stop the node before it has saved its state in a snapshot. It does that \
                  itself, if its disk works and has room"

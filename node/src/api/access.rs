@@ -75,6 +75,8 @@ struct Caller {
     token: Option<Hash>,
     /// With the time of its arrival, since a stream outlasts it.
     key: Option<(KeyToken, TimestampMs)>,
+    /// Also true if the key token is not valid on this chain.
+    claims_key: bool,
     is_proxied: bool,
     is_other_origin: bool,
 }
@@ -87,6 +89,7 @@ impl Caller {
         Self {
             token: token.map(hash_token),
             key: key(),
+            claims_key: token.is_some_and(KeyToken::resembles),
             is_proxied: PROXY_HEADERS.iter().any(|name| headers.contains_key(*name)),
             is_other_origin: request.extensions().get::<OtherOrigin>().is_some(),
         }
@@ -127,6 +130,12 @@ impl Caller {
         }
         Err(match (scope, self.token) {
             _ if self.key.is_some() => unauthorized("the key of a node cannot change another node"),
+            _ if self.claims_key => ApiError::new(
+                StatusCode::UNAUTHORIZED,
+                "unauthorized",
+                "this node runs another chain than the one that the request was signed for",
+                "after a restore, `tintype status` on the requesting host says how to join the new chain",
+            ),
             (Some(scope), _) => {
                 let why =
                     format!("this token has the scope {scope}, and the request needs {needed}");

@@ -147,7 +147,12 @@ pub(super) fn peers(node: &dyn Backend, call: &Call) -> ApiResult<types::Peers> 
 ))]
 pub(super) fn nodes(node: &dyn Backend, call: &Call) -> ApiResult<types::Nodes> {
     let NoQuery {} = call.query()?;
-    Ok(Json(node.nodes()))
+    let mut document = node.nodes();
+    for other in &mut document.nodes {
+        let age = other.validator.and_then(|key| node.last_vote_age(&key));
+        other.last_vote_age_ms = age.and_then(|age| age.as_millis().try_into().ok());
+    }
+    Ok(Json(document))
 }
 
 #[utoipa::path(get, path = types::paths::MEMBERS, tag = "state", summary = "List the members of the network", responses(

@@ -3,7 +3,8 @@
 //! The process holds a record lock (fcntl(2)) on `process.lock`, and the kernel tells others its id.
 //! A copy of the folder has no lock, and the lock ends with its process, so neither a copy nor a
 //! reused pid misleads. Asking takes no lock, and so cannot keep a node from starting. The file
-//! contains the path at which the node was started.
+//! contains the path at which the node was started. A held lock means that the node runs, also if
+//! the kernel hides the holder because it is in another container.
 //!
 //! `run.json` has the addresses, and counts only if it names that process. Release 1807688 does not
 //! know `process.lock`. Its node is the process in `run.json`, if that has this folder's `lock` open.
@@ -96,7 +97,30 @@ impl NodeDir {
     /// The addresses of this folder's node, if it runs and has bound its ports.
     pub fn running(&self) -> Option<RunInfo> {
         let process = self.process()?;
-        self.run_info().filter(|info| info.pid == process.pid)
+        let info = self.run_info()?;
+        let is_current = if process == Process::HIDDEN {
+            let written =
+                |file: PathBuf| fs::metadata(file).and_then(|found| found.modified()).ok();
+            written(self.run_file()) >= written(self.path().join(PROCESS_LOCK))
+        } else {
+            // A host sees a container's process under another id, but with the same start time.
+            info.pid == process.pid
+                || process.started_ticks != 0 && info.started_ticks == process.started_ticks
+        };
+        is_current.then_some(info)
+    }
+
+    pub fn is_running(&self) -> bool {
+        self.process().is_some()
+    }
+
+    /// Whether the node runs in other namespaces, where paths and addresses can differ.
+    pub fn runs_in_other_container(&self) -> bool {
+        self.process().is_some_and(|process| {
+            process == Process::HIDDEN
+                || process.has_other_network()
+                || self.running().is_some_and(|info| info.pid != process.pid)
+        })
     }
 
     /// The path at which the node was last started, if that is not this folder.
@@ -111,13 +135,14 @@ impl NodeDir {
     fn lock_holder(&self) -> Option<Process> {
         let path = self.path().join(PROCESS_LOCK);
         let wanted = Flock::from(FlockType::WriteLock);
-        let pid = fcntl_getlk(File::open(&path).ok()?, &wanted).ok()??.pid?;
+        let pid = fcntl_getlk(File::open(&path).ok()?, &wanted).ok()??.pid;
         // A copy made of hard links shares the lock with its original.
         let shares_lock = |other: PathBuf| is_same_file(&other.join(PROCESS_LOCK), &path);
         if self.started_elsewhere().is_some_and(shares_lock) {
             return None;
         }
-        Some(Process::with_id(pid.as_raw_pid().try_into().ok()?))
+        let pid = pid.and_then(|pid| pid.as_raw_pid().try_into().ok());
+        Some(pid.map_or(Process::HIDDEN, Process::with_id))
     }
 
     /// The node, if release 1807688 or an earlier one runs it.

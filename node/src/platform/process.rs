@@ -31,6 +31,12 @@ pub enum ProcessState {
 }
 
 impl Process {
+    /// A process in another PID namespace, which has no id here and can get no signal.
+    pub const HIDDEN: Self = Self {
+        pid: 0,
+        started_ticks: 0,
+    };
+
     /// The process that has this id at present.
     pub fn with_id(pid: u32) -> Self {
         let stat = uses_linux().then(|| read_stat(pid)).flatten();
@@ -45,6 +51,13 @@ impl Process {
         }
         let (state, ticks) = read_stat(self.pid)?;
         [0, ticks].contains(&self.started_ticks).then_some(state)
+    }
+
+    /// Whether it is known to have another network namespace than this process.
+    pub fn has_other_network(self) -> bool {
+        let own = fs::read_link("/proc/self/ns/net");
+        let its = fs::read_link(format!("/proc/{}/ns/net", self.pid));
+        matches!((own, its), (Ok(own), Ok(its)) if own != its)
     }
 
     pub fn is_alive(self) -> bool {

@@ -10,6 +10,7 @@ pub(super) const GREETING: u8 = 1;
 pub(super) const PIECE: u8 = 2;
 pub(super) const PROBE: u8 = 3;
 pub(super) const ACKNOWLEDGEMENT: u8 = 4;
+pub(super) const SHARED_KEY: u8 = 5;
 
 /// Tells a process from another one with the same key.
 pub(super) type Instance = [u8; 8];
@@ -21,6 +22,8 @@ pub(crate) enum DirectFrame {
     Piece(PieceHeader, Vec<u8>),
     Probe(u64),
     Acknowledgement(u64),
+    /// The sender is also connected to another process with the receiver's key.
+    SharedKey,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -59,6 +62,7 @@ impl DirectFrame {
                 PieceHeader::BYTES + 1..=PieceHeader::BYTES + Channel::Transactions.bytes_max()
             }
             PROBE | ACKNOWLEDGEMENT => size_of::<u64>()..=size_of::<u64>(),
+            SHARED_KEY => 0..=0,
             _ => return Err(MalformedFrame),
         };
         if !allowed.contains(&length) {
@@ -74,6 +78,9 @@ impl DirectFrame {
     fn parse(kind: u8, content: &[u8]) -> Option<Self> {
         if kind == MESSAGE {
             return Some(Self::Message(content.to_vec()));
+        }
+        if kind == SHARED_KEY {
+            return Some(Self::SharedKey);
         }
         let (first, rest) = content.split_first_chunk()?;
         match kind {

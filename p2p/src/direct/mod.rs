@@ -8,7 +8,7 @@
 //! probes. The node decides how much to send.
 //!
 //! Two nodes that dial each other have two connections, and use one. Two processes with one key
-//! both get everything, so that their double signing comes to light.
+//! both get everything, so that their double signing comes to light, and both are told of each other.
 
 mod frame;
 mod handler;
@@ -67,6 +67,8 @@ pub(crate) enum DirectEvent {
     /// A probe, or a piece that completes no envelope. It only counts against the peer's rate.
     Handled(PeerId),
     Malformed(PeerId),
+    /// The peer is also connected to another process with this node's key.
+    SharedKey(PeerId),
     /// [`Direct::link`] gives another result.
     Changed(PeerId),
 }
@@ -224,6 +226,9 @@ impl NetworkBehaviour for Direct {
                                 Some(envelope) => DirectEvent::Envelope(peer, envelope),
                                 None => DirectEvent::Handled(peer),
                             });
+                        }
+                        DirectFrame::SharedKey => {
+                            self.events.push_back(DirectEvent::SharedKey(peer))
                         }
                         DirectFrame::Probe(number) => {
                             if let Some(connection) = self.connection(&peer, id) {

@@ -1,7 +1,8 @@
 //! What waits to be written to one direct stream. Consensus messages go before bulk data.
 
 use super::frame::{
-    ACKNOWLEDGEMENT, GREETING, Instance, MESSAGE, PIECE, PROBE, PieceHeader, write_frame,
+    ACKNOWLEDGEMENT, GREETING, Instance, MESSAGE, PIECE, PROBE, PieceHeader, SHARED_KEY,
+    write_frame,
 };
 use crate::{gossip::Channel, lock};
 use libp2p::futures::task::AtomicWaker;
@@ -77,6 +78,7 @@ pub(crate) struct Outbox {
 struct Waiting {
     greeting: Option<Vec<u8>>,
     acknowledgement: Option<u64>,
+    reports_shared_key: bool,
     messages: BoundedQueue<Arc<[u8]>>,
     bulk: BoundedQueue<Bulk>,
 }
@@ -120,6 +122,7 @@ impl Outbox {
         let waiting = Waiting {
             greeting: Some(Vec::new()),
             acknowledgement: None,
+            reports_shared_key: false,
             messages: BoundedQueue::EMPTY,
             bulk: BoundedQueue::EMPTY,
         };
@@ -128,6 +131,11 @@ impl Outbox {
             waiting: Mutex::new(waiting),
             waker: AtomicWaker::new(),
         }
+    }
+
+    pub(crate) fn report_shared_key(&self) {
+        lock(&self.waiting).reports_shared_key = true;
+        self.waker.wake();
     }
 
     /// Replaces a greeting that still waits.
@@ -164,6 +172,9 @@ impl Outbox {
         let mut waiting = lock(&self.waiting);
         if let Some(greeting) = waiting.greeting.take() {
             write_frame(buffer, GREETING, [&self.instance, &greeting]);
+        }
+        if std::mem::take(&mut waiting.reports_shared_key) {
+            write_frame(buffer, SHARED_KEY, [&[], &[]]);
         }
         if let Some(probe) = waiting.acknowledgement.take() {
             write_frame(buffer, ACKNOWLEDGEMENT, [&probe.to_be_bytes(), &[]]);

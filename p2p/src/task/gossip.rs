@@ -211,6 +211,10 @@ impl Task {
             DirectEvent::Handled(source) => {
                 self.count_frame(source);
             }
+            DirectEvent::SharedKey(source) => {
+                self.count_frame(source);
+                self.on_shared_key(source);
+            }
             DirectEvent::Malformed(source) => self.penalize(source, Fault::Malformed),
             DirectEvent::Changed(source) => {
                 self.count_frame(source);

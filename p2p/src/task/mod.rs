@@ -8,7 +8,9 @@ mod connection_events;
 mod connections;
 mod dialing;
 mod gossip;
+mod listening;
 mod requests;
+mod shared_keys;
 
 use crate::{
     behaviour::{self, Behaviour, BehaviourEvent},
@@ -27,16 +29,10 @@ use connection_events::ConnectionEvents;
 use connections::Connections;
 use dialing::Dialing;
 use gossip::{Rates, SlowPeers};
-use libp2p::{
-    Multiaddr, PeerId, Swarm, core::transport::ListenerId, futures::StreamExt,
-    gossipsub::TopicHash, multiaddr::Protocol, swarm::SwarmEvent,
-};
+use libp2p::{PeerId, Swarm, futures::StreamExt, gossipsub::TopicHash, swarm::SwarmEvent};
 use requests::Requests;
-use socket2::{Domain, Socket, Type};
 use std::{
-    collections::{HashMap, HashSet},
-    io,
-    net::SocketAddr,
+    collections::HashMap,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -47,8 +43,6 @@ use tokio::sync::mpsc;
 const EVENTS_MAX: usize = 8192;
 /// The interval of periodic work: dials, expired blocks, peers that do not identify themselves.
 const TICK: Duration = Duration::from_millis(200);
-/// The maximum time for the operating system to report the addresses that the node listens on.
-const LISTEN_TIMEOUT: Duration = Duration::from_secs(10);
 
 struct Task {
     swarm: Swarm<Behaviour>,
@@ -69,6 +63,7 @@ struct Task {
     rates: Rates,
     audience: audience::Audience,
     slow_peers: SlowPeers,
+    shared_keys: shared_keys::SharedKeys,
     flow: FlowControl,
     requests: Requests,
 }
@@ -97,18 +92,7 @@ pub(crate) async fn start(
     };
     flow.shaper.replace(config.shaping.clone());
     let mut swarm = behaviour::swarm(&config, &flow)?;
-    let mut pending = HashMap::new();
-    for address in &config.listen {
-        let failed = |source| Error::Listen {
-            address: address.clone(),
-            source,
-        };
-        check_free(address).map_err(failed)?;
-        let listener = swarm
-            .listen_on(address.clone())
-            .map_err(|e| failed(io::Error::other(e)))?;
-        pending.insert(listener, address.clone());
-    }
+    let pending = listening::open(&mut swarm, &config.listen)?;
     let (events, receiver) = mpsc::channel(EVENTS_MAX);
     let topic = |channel: Channel| (channel.topic(&config.chain).hash(), channel);
     let local = *swarm.local_peer_id();
@@ -129,6 +113,7 @@ pub(crate) async fn start(
         rates: Rates::new(&config.limits),
         audience: audience::Audience::default(),
         slow_peers: SlowPeers::default(),
+        shared_keys: HashMap::new(),
         flow,
         requests: Requests::new(&config.limits),
         limits: config.limits,
@@ -139,63 +124,7 @@ pub(crate) async fn start(
     Ok(receiver)
 }
 
-/// Fails if the address is in use. libp2p lets several sockets of one user share a port. Without this check a second
-/// node would start on the same port, and each node would get some of the connections.
-fn check_free(address: &Multiaddr) -> io::Result<()> {
-    let mut parts = address.iter();
-    let ip = match parts.next() {
-        Some(Protocol::Ip4(ip)) => ip.into(),
-        Some(Protocol::Ip6(ip)) => ip.into(),
-        _ => return Ok(()),
-    };
-    let Some(Protocol::Tcp(port @ 1..)) = parts.next() else {
-        return Ok(());
-    };
-    let address = SocketAddr::new(ip, port);
-    let socket = Socket::new(Domain::for_address(address), Type::STREAM, None)?;
-    // As libp2p does. Otherwise `::` would also claim the port for IPv4.
-    if address.is_ipv6() {
-        socket.set_only_v6(true)?;
-    }
-    socket.set_reuse_address(true)?;
-    socket.bind(&address.into())?;
-    socket.listen(1)
-}
-
 impl Task {
-    /// Waits until every listener is ready.
-    async fn await_listeners(
-        &mut self,
-        mut pending: HashMap<ListenerId, Multiaddr>,
-    ) -> Result<(), Error> {
-        let deadline = tokio::time::Instant::now() + LISTEN_TIMEOUT;
-        while let Some((listener, address)) = pending.iter().next() {
-            let failed = |source| Error::Listen {
-                address: address.clone(),
-                source,
-            };
-            let next = tokio::time::timeout_at(deadline, self.swarm.select_next_some());
-            let event = next.await.map_err(|e| failed(io::Error::other(e)))?;
-            match &event {
-                SwarmEvent::NewListenAddr { listener_id, .. } => {
-                    let ready = *listener_id;
-                    self.on_swarm_event(event);
-                    pending.remove(&ready);
-                }
-                SwarmEvent::ListenerClosed {
-                    listener_id,
-                    reason,
-                    ..
-                } if listener_id == listener => {
-                    let why = reason.as_ref().err().map(ToString::to_string);
-                    return Err(failed(io::Error::other(why.unwrap_or_default())));
-                }
-                _ => self.on_swarm_event(event),
-            }
-        }
-        Ok(())
-    }
-
     async fn run(mut self, mut queues: CommandQueues) {
         let mut tick = tokio::time::interval(TICK);
         tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -295,6 +224,7 @@ impl Task {
         self.dial_due(now);
         self.rates.remove_idle(now);
         self.slow_peers.report(now);
+        self.report_shared_keys(now);
         self.flow.throttle.remove_ended();
         self.update_flooding();
         self.update_crowd();
@@ -310,7 +240,10 @@ impl Task {
             ) => self.on_gossip(event),
             SwarmEvent::Behaviour(BehaviourEvent::Direct(event)) => self.on_direct(event),
             SwarmEvent::Behaviour(BehaviourEvent::Requests(event)) => self.on_requests(event),
-            SwarmEvent::Behaviour(BehaviourEvent::Identify(event)) => self.on_identify(event),
+            SwarmEvent::Behaviour(BehaviourEvent::Identify(mut event)) => {
+                self.add_observed_address(&mut event);
+                self.on_identify(event);
+            }
             SwarmEvent::Behaviour(BehaviourEvent::Ping(event)) => self.on_ping(&event),
             SwarmEvent::ConnectionEstablished {
                 peer_id,
@@ -351,15 +284,6 @@ impl Task {
     fn send_event(&mut self, event: Event) -> bool {
         self.connection_events.flush(&self.events);
         self.connection_events.is_empty() && self.events.try_send(event).is_ok()
-    }
-
-    fn update_listening(&self) {
-        let identity = Protocol::P2p(self.local);
-        let addresses: HashSet<_> = self.swarm.listeners().cloned().collect();
-        let with_identity = addresses.into_iter().map(|a| a.with(identity.clone()));
-        let mut sorted: Vec<_> = with_identity.collect();
-        sorted.sort();
-        self.shared.set_listening(sorted);
     }
 
     fn update_peers(&self) {

@@ -130,6 +130,7 @@ fn what_is_pure_stays_pure() {
     ];
     let is_pure = |file: &File| {
         file.is_within("node/src/replica/")
+            || file.is_within("node/src/diagnosis/")
             || (file.is_within("ledger/core/src/") && !file.is_within("ledger/core/src/store"))
             || (file.is_within("snapshot/src/") && !file.is_within("snapshot/src/store"))
     };

@@ -23,7 +23,7 @@ const ORDERS: [(&str, &str); 7] = [
     ),
     (
         "node/src",
-        "runtime > {api, audit} > {directory, handle, versions, signer} > {past, replica, config}",
+        "runtime > {api, audit, diagnosis} > {directory, handle, versions, signer} > {past, replica, config}",
     ),
     (
         "node/src/runtime",

@@ -399,7 +399,12 @@ impl<'a> ProofChecker<'a> {
                 source: LightError::OtherChain { found, expected },
                 ..
             }) => Err(self.other_chain(found, expected)),
-            // The chain may use a newer protocol, or the local clock may be slow.
+            Err(error @ FollowError::FromFuture { .. }) => unproven(format!(
+                "{error}. If that clock is right, the validators' clocks were ahead, and no node's \
+                 answers can be verified until about {}",
+                block.header.time
+            )),
+            // The chain may use a newer protocol.
             Err(error) if !error.is_misbehaviour() => unproven(error.to_string()),
             Err(error) => Err(self.invalid(&error)),
         }

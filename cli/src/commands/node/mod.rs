@@ -5,39 +5,28 @@ mod once;
 use crate::{
     failure::{Exit, Failure, Result},
     log,
-    nodes::{context::Context, remedies::NodePlace},
+    nodes::{
+        context::Context,
+        folder::{Checked, FolderChecks, fault, start_once::OnceArgs},
+        remedies::NodePlace,
+    },
     output::version,
     testnet::lock,
 };
 use ::node::{
     config::{NodeDir, ProcessLock},
+    diagnosis::{Facts, FolderFault, FolderFaultKind as Kind, diagnose},
     platform,
     runtime::NodeError,
 };
 use clap::Args;
-use client::api::RemedyKind;
 use ledger::{light::Checkpoint, store::StoreError};
-use once::OnceArgs;
 use rustix::process::{Signal, getpid, kill_process};
 use serde_json::json;
 use std::{path::PathBuf, time::Duration};
 
 /// How often a node checks that no other folder has taken the place of its own.
 const FOLDER_CHECK_INTERVAL: Duration = Duration::from_millis(200);
-
-/// The codes of failures that last until somebody changes a file or the command line.
-const LASTING_CODES: [&str; 10] = [
-    "not_joined",
-    "bad_config",
-    "config_malformed",
-    "genesis_malformed",
-    "genesis_missing",
-    "key_exposed",
-    "key_malformed",
-    "not_a_node",
-    "not_wiped",
-    "replaced",
-];
 
 #[derive(Debug, Args)]
 pub struct NodeArgs {
@@ -68,83 +57,63 @@ pub struct NodeArgs {
 }
 
 pub fn run(context: &Context, args: &NodeArgs) -> Result {
-    let is_taken = NodeDir::new(&context.dir).process().is_some();
-    start(context, args).map_err(|mut failure| {
-        if LASTING_CODES.contains(&failure.code.as_ref()) {
-            failure.exit = Exit::NeedsOperator;
-        }
-        // The error of a folder that is in use says all.
-        if failure.details.is_empty() && !is_taken {
-            let kind = match &*failure.clone().or_disk_full().code {
-                "disk_full" => RemedyKind::FreeSpace,
-                "not_a_node" => RemedyKind::Rejoin,
-                _ if failure.exit == Exit::NeedsOperator => RemedyKind::FixFiles,
-                _ => RemedyKind::Inspect,
-            };
-            let place = NodePlace::of(&NodeDir::new(&context.dir));
-            failure = place.explain(&context.folder_name(), failure, kind);
-        }
-        if failure.exit == Exit::NeedsOperator && !args.supervised {
-            failure.exit = Exit::Failed;
-        }
-        failure
-    })
-}
-
-fn start(context: &Context, args: &NodeArgs) -> Result {
     let dir = NodeDir::new(&context.dir);
-    if !dir.config_file().is_file() {
-        let message = format!(
-            "{} is not the folder of a node: it has no tintype.toml",
-            context.dir.display()
-        );
-        return Err(Failure::failed("not_a_node", message).help(
-            "choose another --dir, or create a node with `tintype join LINE` or `tintype init`; \
-             for a node that has lost its disk, add `--key FILE` with its saved key, or use \
-             `tintype restore` if it was the only validator",
-        ));
+    let is_taken = dir.is_running();
+    let name = dir
+        .config()
+        .map_or_else(|_| context.folder_name(), |config| config.name);
+    let mut folder = FolderChecks::of_start_files(&dir).faults();
+    folder.retain(|fault| fault.kind != Kind::Replaced || !args.once.resume_replaced);
+    if folder.is_empty() {
+        folder.extend(run_node(&dir, args).err());
     }
-    // Reports errors in the files before anything is opened.
-    dir.config()?;
-    dir.key().map_err(|error| key_failed(&dir, error.into()))?;
-    if dir.joining_file().exists() {
-        let message = format!(
-            "`tintype join` has not finished in {}",
-            context.dir.display()
-        );
-        return Err(Failure::failed("not_joined", message)
-            .help("run it again; to trust a genesis.json instead of the invitation, delete the file `joining`"));
+    if let [only] = folder.as_mut_slice()
+        && only.kind == Kind::Unexplained
+        && dir.check_volumes().is_err()
+    {
+        only.kind = Kind::Unavailable;
     }
-    if !dir.genesis_file().exists() {
-        let message = format!("{} has no genesis.json", context.dir.display());
-        return Err(Failure::failed("genesis_missing", message).help(
-            "get it with `tintype join LINE`, copy it from another node of the chain, or create a new chain with `tintype genesis`",
-        ));
+    let diagnosis = diagnose(&Facts {
+        folder,
+        ..Facts::default()
+    });
+    let Some(refusal) = diagnosis.refusal else {
+        if context.out.is_json() {
+            context
+                .out
+                .document(&json!({"name": name, "state": "stopped"}));
+        }
+        return Ok(());
+    };
+    let exit = if args.supervised && refusal.kind.needs_operator() {
+        Exit::NeedsOperator
+    } else {
+        Exit::Failed
+    };
+    let failure = Failure {
+        exit,
+        ..refusal.into()
+    };
+    // The error of a folder that is in use says all.
+    if is_taken {
+        return Err(failure);
     }
-    dir.genesis()?;
-    if let Some(file) = &args.until_lock_freed {
-        end_with_launcher(file.clone())?;
-    }
-    let name = dir.config()?.name;
-    run_node(&dir, args)?;
-    if context.out.is_json() {
-        context
-            .out
-            .document(&json!({"name": name, "state": "stopped"}));
-    }
-    Ok(())
+    Err(NodePlace::Folder(dir).explain(&name, failure, diagnosis.remedies))
 }
 
 /// Runs the node. Returns after SIGTERM or SIGINT.
-fn run_node(dir: &NodeDir, args: &NodeArgs) -> Result {
-    log::start(dir)?;
+fn run_node(dir: &NodeDir, args: &NodeArgs) -> Checked<()> {
+    if let Some(file) = &args.until_lock_freed {
+        end_with_launcher(file.clone()).map_err(unexplained)?;
+    }
+    log::start(dir).map_err(|failure| fault(Kind::BadFile, failure))?;
     claim_folder(dir, &args.once)?;
     let (backfill, trust) = (args.backfill, args.trust);
     let config_file = dir.config_file();
-    let mut with_spaces = dir.config()?;
+    let bad_file = |error| fault(Kind::BadFile, error);
+    let mut with_spaces = dir.config().map_err(bad_file)?;
     with_spaces.sync.spaces.extend(args.space.iter().cloned());
-    with_spaces.sync.backfill |= backfill && !with_spaces.ledger.keeps_all();
-    with_spaces.check(&config_file)?;
+    with_spaces.check(&config_file).map_err(bad_file)?;
     let change = |config: &mut ::node::config::Config| {
         config.software.version = version::with_commit();
         config.software.chain_protocol = args.protocol_max.unwrap_or(ledger::protocol::NEWEST);
@@ -152,44 +121,46 @@ fn run_node(dir: &NodeDir, args: &NodeArgs) -> Result {
         config.sync.trust = trust.or(config.sync.trust);
         config.sync.spaces.extend(args.space.iter().cloned());
     };
-    ::node::runtime::run(dir, change).map_err(|error| node_failed(dir, &error))
+    ::node::runtime::run(dir, change).map_err(|error| fault_of(&error))
 }
 
 /// Locks a folder, and prepares it for the start of its node.
-pub(super) fn claim_folder(dir: &NodeDir, once: &OnceArgs) -> Result {
-    lock_folder(dir)?;
-    once::prepare(dir, once)
+pub(super) fn claim_folder(dir: &NodeDir, once: &OnceArgs) -> Checked<()> {
+    // A folder that a newer program wrote must stay as it is.
+    ::node::versions::check_files(dir).map_err(|error| fault_of(&error.into()))?;
+    lock_folder(dir).map_err(unexplained)?;
+    once::prepare(dir, once).map_err(|failure| match &*failure.code {
+        "not_wiped" => fault(Kind::BadFile, failure),
+        _ => unexplained(failure),
+    })
 }
 
-fn key_failed(dir: &NodeDir, mut failure: Failure) -> Failure {
-    failure.exit = Exit::NeedsOperator;
-    match dir.key_file().symlink_metadata() {
-        Ok(_) => failure,
-        Err(_) => failure.help(format!(
-            "put the saved key back with `tintype init --key FILE --dir {}`",
-            dir.path().display()
-        )),
-    }
-}
-
-fn node_failed(dir: &NodeDir, error: &NodeError) -> Failure {
-    let (kind, exit) = match error {
-        NodeError::DamagedWal { .. } => (RemedyKind::FromBackup, Exit::NeedsOperator),
+/// The fault that a node has met while it opened its data, or later.
+fn fault_of(error: &NodeError) -> FolderFault {
+    let kind = match error {
+        NodeError::DamagedWal { .. } => Kind::DamagedWal,
         NodeError::Store(StoreError::Newer { .. } | StoreError::NewerIndex { .. }) => {
-            (RemedyKind::UpdateProgram, Exit::NeedsOperator)
+            Kind::NewerData
         }
         NodeError::Address { .. }
         | NodeError::FalseChain { .. }
         | NodeError::OtherChain { .. }
-        | NodeError::Spaces(_) => (RemedyKind::FixFiles, Exit::NeedsOperator),
-        // The host may get the address later, and the next start fills a new scratch file.
-        NodeError::Http { .. } | NodeError::Network(_) => (RemedyKind::FixFiles, Exit::Failed),
-        NodeError::Log { .. } => (RemedyKind::Resync, Exit::Failed),
-        _ => return Failure::failed("node_failed", error.to_string()),
+        | NodeError::Spaces(_) => Kind::BadFile,
+        NodeError::Http { .. } | NodeError::Network(_) => Kind::Unavailable,
+        NodeError::Log { .. } => Kind::UnusableBlock,
+        _ => return unexplained(Failure::failed("node_failed", error.to_string())),
     };
-    let name = dir.config().map(|config| config.name).unwrap_or_default();
-    let failure = Failure::new(exit, "node_failed", error.to_string());
-    NodePlace::Folder(dir.clone()).explain(&name, failure, kind)
+    FolderFault::new(kind, error.to_string())
+}
+
+fn unexplained(failure: Failure) -> FolderFault {
+    let failure = failure.or_disk_full();
+    let kind = if failure.code == "disk_full" {
+        Kind::DiskFull
+    } else {
+        Kind::Unexplained
+    };
+    fault(kind, failure)
 }
 
 /// Sets the blocks of a stopped node aside, see [`::node::runtime::set_blocks_aside`].
@@ -214,8 +185,6 @@ fn end_with_launcher(file: PathBuf) -> Result {
 
 /// Marks this process as the folder's node until it ends. Ends it if the folder is replaced.
 fn lock_folder(dir: &NodeDir) -> Result {
-    // A folder that a newer program wrote must stay as it is.
-    ::node::versions::check_files(dir).map_err(|error| node_failed(dir, &error.into()))?;
     let path = dir.path().to_owned();
     let lock = match ProcessLock::acquire(dir) {
         Ok(Some(lock)) => Ok(lock),

@@ -1,54 +1,17 @@
 //! What changes a node's folder before a start: the options that are meant for one start only, and a
 //! key that the folder was not made for.
-//!
-//! A supervisor repeats its command line at every start, and on every fresh volume. So these options
-//! can also be put into the file `start-once` in the folder, which the start removes.
 
 use super::set_blocks_aside;
-use crate::failure::{Failure, Result};
-use ::node::{
-    config::{NodeDir, decode_text, read_bytes},
-    runtime, versions,
+use crate::{
+    failure::{Failure, Result},
+    nodes::folder::start_once::{FILE, OnceArgs, read_file},
 };
-use clap::{Args, Parser};
+use ::node::{config::NodeDir, runtime, versions};
 use ledger::{
     store::{StoreError, Wal, disk, volume},
     units::Height,
 };
 use recovery::replaced;
-use std::io::ErrorKind;
-
-const FILE: &str = "start-once";
-/// Far more than all options together.
-const FILE_BYTES_MAX: u64 = 4096;
-
-#[derive(Debug, Default, Args)]
-pub struct OnceArgs {
-    /// Vote from this height on, although this validator lost its data. Without this option, it first learns a safe height from the other
-    /// validators. Danger: if its key has signed votes at this height or above, it signs conflicting ones
-    #[arg(long, value_name = "HEIGHT")]
-    pub vote_from: Option<u64>,
-    /// Use this once, at the first start of a folder that was put back from a copy. A validator then votes only after it has learnt a safe
-    /// height from the others
-    #[arg(long)]
-    pub from_backup: bool,
-    /// Set this node's blocks aside, and get everything after its newest snapshot from other nodes. Use this if the node's data is wrong
-    #[arg(long)]
-    pub resync: bool,
-    /// Check all blocks, and set damaged ones aside. The node fetches what it then lacks, as far as other nodes have it
-    #[arg(long)]
-    pub repair: bool,
-    /// Start although a restore has replaced this node's chain, and remove that mark. Danger: both chains then run
-    #[arg(long)]
-    pub resume_replaced: bool,
-}
-
-#[derive(Parser)]
-#[command(no_binary_name = true, disable_help_flag = true)]
-struct OnceFile {
-    #[command(flatten)]
-    options: OnceArgs,
-}
 
 /// Prepares a locked folder for the start.
 pub(super) fn prepare(dir: &NodeDir, given: &OnceArgs) -> Result {
@@ -69,21 +32,6 @@ pub(super) fn prepare(dir: &NodeDir, given: &OnceArgs) -> Result {
         disk::fsync_dir(dir.path())?;
     }
     apply(dir, given)
-}
-
-fn read_file(dir: &NodeDir) -> Result<Option<OnceArgs>> {
-    let path = dir.path().join(FILE);
-    let text = match read_bytes(&path, FILE_BYTES_MAX).and_then(decode_text) {
-        Ok(text) => text,
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(Failure::io("cannot read", &path, &error)),
-    };
-    let file = OnceFile::try_parse_from(text.split_whitespace()).map_err(|error| {
-        let message = format!("{} has invalid options: {}", path.display(), error.kind());
-        Failure::failed("config_malformed", message)
-            .help("it may have --vote-from HEIGHT, --from-backup, --repair, --resync and --resume-replaced")
-    })?;
-    Ok(Some(file.options))
 }
 
 fn apply(dir: &NodeDir, options: &OnceArgs) -> Result {

@@ -53,7 +53,7 @@ pub struct AddArgs {
     #[arg(long, value_enum, default_value_t = SyncArg::Auto)]
     pub sync: SyncArg,
     /// After syncing from a snapshot, download older blocks in the background
-    #[arg(long, conflicts_with_all = ["keep_bytes", "keep_blocks"])]
+    #[arg(long)]
     pub backfill: bool,
     #[command(flatten)]
     pub keep: create::KeepArgs,

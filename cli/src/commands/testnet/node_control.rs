@@ -1,7 +1,6 @@
 //! `tintype testnet kill|stop|start|restart|pause|resume NAME`: controls the process of one node.
 
 use crate::{
-    commands::doctor::has_damaged_wal,
     failure::{Failure, Result},
     nodes::{context::Context, remedies::NodePlace},
     testnet::{
@@ -10,7 +9,6 @@ use crate::{
     },
 };
 use clap::Args;
-use client::api::RemedyKind;
 use recovery::replaced;
 use rustix::process::Signal;
 use serde_json::json;
@@ -63,10 +61,7 @@ pub(super) fn start(context: &Context, args: &StartArgs) -> Result {
         replaced::unmark(&member.dir)?;
     }
     launch::start_one(context.out, &testnet, &member).map_err(|failure| {
-        if failure.code != "node_ended" || !has_damaged_wal(&member.dir) {
-            return failure;
-        }
-        NodePlace::of(&member.dir).explain(&member.name, failure.help(""), RemedyKind::FromBackup)
+        NodePlace::in_testnet(&member.dir).explain_by_folder(&member.name, failure)
     })?;
     print_state(context, &member, "running");
     Ok(())

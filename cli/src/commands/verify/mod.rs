@@ -1,6 +1,7 @@
 //! `tintype verify`: checks that nodes agree, and verifies ledgers, chains and saved answers.
 
 mod answer;
+mod certified_root;
 mod chain;
 mod roots;
 

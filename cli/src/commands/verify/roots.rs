@@ -1,5 +1,6 @@
 //! `tintype verify roots`: compares the state roots of all nodes, and names those that it could not.
 
+use super::certified_root;
 use crate::{
     failure::{Exit, Failure, Result},
     nodes::{
@@ -10,7 +11,7 @@ use crate::{
     },
     output::table::{counted, table},
 };
-use ledger::units::Height;
+use ledger::{text::secrets::without_passwords, units::Height};
 use std::time::Duration;
 
 /// How long the other nodes get for a block that one node has just committed.
@@ -23,26 +24,54 @@ const BEHIND_BLOCKS_MIN: u64 = 20;
 /// testnet are stopped at will, so those are only named.
 pub fn run(context: &Context, height: Option<Height>) -> Result {
     let selection = context.selection()?;
-    let is_alone = |roots: &Roots| has_several(&selection) && roots.distinct() < 2;
+    let is_alone = |roots: &Roots| has_several(&selection, roots) && roots.distinct() < 2;
     let mut roots = compare_nodes(&selection, height)?;
     if is_alone(&roots) && roots.nodes.len() > 1 {
         std::thread::sleep(NEW_BLOCK_DELAY);
         roots = compare_nodes(&selection, height)?;
+    }
+    if roots.distinct() == 1 {
+        compare_with_certificate(context, &selection, &mut roots);
     }
     let Some(failure) = failure(&selection, &roots, is_alone(&roots)) else {
         context.out.result(&roots, || text(&roots));
         return Ok(());
     };
     context.out.text(&text(&roots));
-    roots.agree &= failure.exit == Exit::Unreachable;
+    let has_compared = roots.distinct() > 1 || roots.certificate.is_some();
+    roots.agree &= failure.exit == Exit::Unreachable && has_compared;
     Err(failure.with_details(&roots))
 }
 
+fn compare_with_certificate(context: &Context, selection: &Selection, roots: &mut Roots) {
+    let Some(only) = roots.nodes.iter().find(|node| node.root.is_some()) else {
+        return;
+    };
+    let is_it = |node: &&KnownNode| without_passwords(node.name()) == only.name;
+    let client = selection
+        .nodes
+        .iter()
+        .find(is_it)
+        .and_then(|node| node.client().ok());
+    roots.certificate =
+        client.and_then(|client| certified_root::fetch(context, &client, roots.height));
+    let differs = roots
+        .certificate
+        .iter()
+        .any(|certified| Some(certified.root) != only.root);
+    // A diverged node does not store the certificate that it has failed to match.
+    if differs || only.diverged {
+        roots.agree = false;
+        roots.root = None;
+    }
+}
+
 /// Whether more than one node is expected to have the whole state.
-fn has_several(selection: &Selection) -> bool {
+fn has_several(selection: &Selection, roots: &Roots) -> bool {
     let follows_chain = |node: &&KnownNode| {
         let config = node.member().and_then(|member| member.dir.config().ok());
-        config.is_none_or(|config| config.sync.spaces.is_empty())
+        let is_hidden = roots.others.iter().any(|other| other.name == node.name());
+        !is_hidden && config.is_none_or(|config| config.sync.spaces.is_empty())
     };
     selection.nodes.iter().filter(follows_chain).count() > 1
 }
@@ -72,6 +101,18 @@ fn failure(selection: &Selection, roots: &Roots, is_alone: bool) -> Option<Failu
         let mut message = format!("nothing was compared: only one node has height {height}");
         message.extend((!reasons.is_empty()).then(|| format!("; {reasons}")));
         return Some(Failure::new(Exit::Disagreement, "not_compared", message).help(catch_up));
+    }
+    let has_compared = roots.distinct() > 1
+        || roots.certificate.is_some()
+        || roots.others.iter().any(|other| other.agrees.is_some());
+    if !has_compared && !lacks_answers && roots.others.iter().any(|other| other.validator) {
+        let message = format!(
+            "nothing was compared: no other node answers, and no certificate of height {height} can be verified"
+        );
+        return Some(
+            Failure::new(Exit::Disagreement, "not_compared", message)
+                .help("see `tintype status`, or name other nodes with --node"),
+        );
     }
     if !roots.not_compared.is_empty() {
         let names = roots.not_compared.join(", ");
@@ -126,8 +167,15 @@ fn text(roots: &Roots) -> String {
     let left_out = roots.left_out.iter();
     rows.extend(left_out.map(|node| vec![node.name.clone(), "-".into(), node.why.clone()]));
     let with_root = rows.iter().filter(|row| row[1] != "-").count();
-    let verdict = if !roots.agree {
+    let verdict = if !roots.agree && roots.distinct() == 1 {
+        "the node's state root differs from the certified one".into()
+    } else if !roots.agree {
         "the nodes have different state roots".into()
+    } else if let Some(certificate) = &roots.certificate {
+        format!(
+            "only one node has answered for this height; it agrees with the certificate signed by {}",
+            certificate.signers.join(", ")
+        )
     } else if rows.len() == 1 {
         "only one node was asked, nothing to compare; name others with --node or `tintype remote add`".into()
     } else if roots.distinct() == 1 && with_root == roots.with_root().len() {
@@ -175,7 +223,7 @@ mod tests {
         let all = std::iter::once(&paris).chain(others.iter().copied());
         selection.nodes = all.cloned().map(KnownNode::Remote).collect();
         let roots = compare_nodes(&selection, None).unwrap();
-        let is_alone = has_several(&selection) && roots.distinct() < 2;
+        let is_alone = has_several(&selection, &roots) && roots.distinct() < 2;
         let failure = failure(&selection, &roots, is_alone);
         (text(&roots), failure.map(|f| f.code.into_owned()))
     }

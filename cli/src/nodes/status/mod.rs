@@ -1,8 +1,11 @@
 //! Collects the status of several nodes, and checks whether their states agree.
 
 mod agreement;
+mod facts;
+mod new_votes;
 mod one_node;
 
+pub use new_votes::validators_without_new_vote;
 #[cfg(test)]
 pub use one_node::SnapshotHead;
 pub use one_node::{NodeStatus, State};
@@ -24,13 +27,16 @@ use client::{
     Client,
     api::{Absence, RemedyKind, TestnetFault},
 };
+use facts::{FolderCache, ask_further_nodes, quorum_commits};
 use ledger::{
     hash::{ChainId, StateRoot},
     text::secrets::without_passwords,
     units::Height,
 };
+use node::{diagnosis::FolderFault, platform::Process};
 use serde::Serialize;
 use std::{
+    cell::LazyCell,
     collections::BTreeMap,
     fs,
     path::{Path, PathBuf},
@@ -91,7 +97,8 @@ pub struct Poller {
     validators: Vec<String>,
     genesis_written: Option<SystemTime>,
     clients: BTreeMap<String, Client>,
-    local_timeout_min: Duration,
+    folders: FolderCache,
+    is_patient: bool,
     asks_found: bool,
 }
 
@@ -117,7 +124,8 @@ impl Poller {
             validators: Vec::new(),
             genesis_written: None,
             clients: BTreeMap::new(),
-            local_timeout_min: Duration::ZERO,
+            folders: FolderCache::default(),
+            is_patient: false,
             asks_found: true,
         }
     }
@@ -125,7 +133,7 @@ impl Poller {
     /// For a verdict, which must not take a slow node for a dead one. A live view cannot wait.
     #[must_use]
     pub const fn patient(mut self) -> Self {
-        self.local_timeout_min = CHECK_TIMEOUT;
+        self.is_patient = true;
         self
     }
 
@@ -136,13 +144,27 @@ impl Poller {
         self
     }
 
-    /// The status of one node, whatever the state of the folder around it.
-    pub fn poll_member(member: &Member) -> NodeStatus {
-        let mut poller = Self::of(member.dir.path(), Vec::new()).patient();
-        let known = KnownNode::Own(member.clone());
-        let (mut node, client) = poller.prepare(&known);
-        node.complete(&known, client.as_ref());
+    /// The status of one node whose folder has these faults, whatever the state of `dir` around it.
+    pub fn poll_member(dir: &Path, member: &Member, folder: Vec<FolderFault>) -> NodeStatus {
+        let known = if member.dir.path() == dir {
+            KnownNode::Own(member.clone())
+        } else {
+            KnownNode::OfTestnet(member.clone())
+        };
+        let (mut node, client) = Self::of(dir, Vec::new()).patient().prepare(&known);
+        if let Some((client, limit)) = &client {
+            node.ask(&known, client, *limit);
+        }
+        let further = || ask_further_nodes(dir, std::slice::from_ref(&known));
+        let commits = node.assumes_stall() && quorum_commits(&node, &[], &further());
+        node.diagnose(&known, folder, commits);
         node
+    }
+
+    /// The client with which the last poll has asked this node.
+    pub fn client_of(&self, node: &NodeStatus) -> Option<&Client> {
+        let is_its = |client: &&Client| Some(without_passwords(client.url())) == node.http;
+        self.clients.values().find(is_its)
     }
 
     /// Requests the status of all nodes in parallel.
@@ -156,7 +178,9 @@ impl Poller {
             .collect();
         let mut nodes = ask_all(&asked, |(known, (node, client))| {
             let mut node = node.clone();
-            node.complete(known, client.as_ref());
+            if let Some((client, limit)) = client {
+                node.ask(known, client, *limit);
+            }
             (node, client.clone())
         });
         let found: Vec<ChainId> = nodes.iter().filter_map(|(node, _)| node.chain_id).collect();
@@ -166,7 +190,8 @@ impl Poller {
         let reference =
             compared.find_map(|(node, client)| Some((&client.as_ref()?.0, node.height?)));
         let others = others::ask(&selection.others, reference);
-        let nodes: Vec<NodeStatus> = nodes.into_iter().map(|(node, _)| node).collect();
+        let mut nodes: Vec<NodeStatus> = nodes.into_iter().map(|(node, _)| node).collect();
+        self.diagnose(&selection.nodes, &mut nodes);
         let reporter = best_informed(&nodes, chain_id);
         let mut status = NetworkStatus {
             chain_id,
@@ -207,6 +232,16 @@ impl Poller {
                 return Ok(status);
             }
             std::thread::sleep(POLL_INTERVAL);
+        }
+    }
+
+    fn diagnose(&mut self, known: &[KnownNode], nodes: &mut [NodeStatus]) {
+        let further = LazyCell::new(|| ask_further_nodes(&self.dir, known));
+        for (index, known) in known.iter().enumerate() {
+            let node = &nodes[index];
+            let commits = node.assumes_stall() && quorum_commits(node, nodes, &further);
+            let folder = self.folders.faults(known, node.state, self.is_patient);
+            nodes[index].diagnose(known, folder, commits);
         }
     }
 
@@ -289,34 +324,21 @@ impl Poller {
         });
         let client = open.cloned().unwrap_or(client);
         self.clients.insert(known.name().to_owned(), client.clone());
-        let at_least = known.member().map(|_| self.local_timeout_min);
+        let at_least = (self.is_patient && known.member().is_some()).then_some(CHECK_TIMEOUT);
         let limit = known.timeout().max(at_least.unwrap_or_default());
         (node, Some((client, limit)))
     }
 }
 
-/// Moves the validators to `others` that were found and do vote, but whose APIs cannot be used. They
-/// sign their roots, so the other nodes would report a difference.
+/// Moves the validators with hidden APIs to `others`.
 fn excuse_hidden(status: &mut NetworkStatus, selection: &Selection) {
     let is_own_running = status
         .nodes
         .first()
         .is_some_and(|own| own.state == State::Running);
-    let absent = status.absence.absent_validators.as_ref();
     let excuse = |known: &KnownNode, node: &NodeStatus| {
-        let listed = &known.found().filter(|_| !selection.is_given)?.listed;
-        let votes = absent.map_or(listed.connected && is_own_running, |all| {
-            all.iter()
-                .all(|one| Some(one.public_key) != listed.validator)
-        });
-        OtherNode::unasked(
-            known,
-            node.failure
-                .as_ref()
-                .filter(|_| votes && !listed.missing)?
-                .message
-                .clone(),
-        )
+        let failure = node.failure.as_ref().filter(|_| !selection.is_given)?;
+        OtherNode::if_hidden(known, failure, &status.absence, is_own_running)
     };
     for (known, node) in selection
         .nodes
@@ -336,11 +358,18 @@ fn read_process(member: &Member, node: &mut NodeStatus) {
         ProcessState::Paused => State::Paused,
         ProcessState::Running => State::Unreachable,
     };
-    node.pid = member.dir.process().map(|process| process.pid);
+    let process = member
+        .dir
+        .process()
+        .filter(|process| *process != Process::HIDDEN);
+    node.pid = process.map(|process| process.pid);
     let Some(info) = member.dir.running() else {
         return;
     };
     node.p2p = Some(info.p2p);
+    if member.dir.runs_in_other_container() {
+        return;
+    }
     node.problems.extend(member.dir.started_elsewhere().map(|path| {
         format!(
             "its folder was moved from {} while it ran, so it cannot create files: stop it and start it again",

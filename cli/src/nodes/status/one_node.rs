@@ -10,15 +10,19 @@ use crate::{
 };
 use client::{
     Client,
-    api::{self, Absence, Origin, Remedy, RemedyKind, SyncProgress},
+    api::{self, Absence, Origin, Remedy, SyncProgress},
     is_node_address,
 };
 use ledger::{
     hash::{BlockHash, ChainId, StateRoot},
+    keys::PublicKey,
     text::secrets::without_passwords,
     units::Height,
 };
-use node::runtime::{ANOTHER_ROOT, ClockOffset};
+use node::{
+    diagnosis::{AnswerFacts, FOR_STALLED_CHAIN, Facts, FolderFault, NodeFacts, diagnose},
+    runtime::{ANOTHER_ROOT, ClockOffset},
+};
 use serde::{Serialize, Serializer};
 use std::time::Duration;
 
@@ -112,6 +116,12 @@ pub struct NodeStatus {
     pub compared: bool,
     #[serde(flatten)]
     pub absence: Absence,
+    /// The key with which it votes, if it is a validator.
+    #[serde(skip)]
+    pub public_key: Option<PublicKey>,
+    /// The node's own diagnosis, until [`Self::diagnose`] has used it.
+    #[serde(skip)]
+    pub(in crate::nodes) answer: AnswerFacts,
     /// Whether the folder's node has found it, and nobody has named it.
     #[serde(skip)]
     pub is_found: bool,
@@ -157,62 +167,84 @@ impl NodeStatus {
         self.disputed.filter(|_| differs || self.alarm.is_some())
     }
 
-    /// Asks the node if there is a client for it, and finds its remedies.
-    pub(super) fn complete(&mut self, known: &KnownNode, client: Option<&(Client, Duration)>) {
-        let reported = client.map(|(client, limit)| self.ask(known, client, *limit));
-        let mut remedies = reported.unwrap_or_default();
-        if remedies.is_empty() {
-            remedies.extend(self.plain_remedy().map(Remedy::from));
-        }
-        let place = NodePlace::of_known(known);
-        let advise = |remedy| place.advice(&self.name, remedy);
-        self.remedies = remedies
-            .into_iter()
-            .take(REMEDIES_MAX)
-            .map(advise)
-            .collect();
+    /// Whether the node advises something that is right only if no quorum commits blocks.
+    pub(super) fn assumes_stall(&self) -> bool {
+        let is_for_stall = |remedy: &Remedy| FOR_STALLED_CHAIN.contains(&remedy.kind);
+        self.answer.remedies.iter().any(is_for_stall)
     }
 
-    /// For a node that names none: it does not answer, is of an earlier release, or catches up.
-    fn plain_remedy(&self) -> Option<RemedyKind> {
-        let is_troubled = self.alarm.is_some() || !self.problems.is_empty();
-        Some(match self.state {
-            State::Stopped => RemedyKind::Start,
-            State::Paused => RemedyKind::Resume,
-            State::Unreachable => RemedyKind::Inspect,
-            State::Running if is_troubled => RemedyKind::Inspect,
-            State::Running if self.sync.is_some() => RemedyKind::Wait,
-            State::Running if self.stands_still_seconds.is_some() => RemedyKind::StartValidators,
-            State::Running if !self.ready || self.validator && !self.voting => RemedyKind::Wait,
-            State::Running => return None,
-        })
+    /// Sets the problems and remedies, from the node's answer and these further facts.
+    pub(super) fn diagnose(
+        &mut self,
+        known: &KnownNode,
+        folder: Vec<FolderFault>,
+        quorum_commits: bool,
+    ) {
+        let place = NodePlace::of_known(known);
+        let diagnosis = diagnose(&Facts {
+            folder,
+            has_launcher: matches!(place, NodePlace::Testnet(..)),
+            node: match self.state {
+                State::Stopped => NodeFacts::Stopped,
+                State::Paused => NodeFacts::Paused,
+                State::Unreachable => NodeFacts::Unreachable,
+                State::Running => NodeFacts::Answered(std::mem::take(&mut self.answer)),
+            },
+            injected: self.faults.clone().unwrap_or_default(),
+            quorum_commits,
+        });
+        self.problems.extend(diagnosis.problems);
+        let remedies = diagnosis.remedies.into_iter().take(REMEDIES_MAX);
+        self.remedies = remedies
+            .map(|remedy| place.advice(&self.name, remedy))
+            .collect();
+        if let (Some(failure), Some(refusal)) = (&mut self.failure, diagnosis.refusal)
+            && self.state == State::Stopped
+        {
+            failure.message += &format!(", and cannot start: {}", refusal.message);
+            failure.help = refusal.help.into();
+        }
     }
 
     /// Requests the status, and compares the node's clock with this machine's.
-    fn ask(&mut self, known: &KnownNode, client: &Client, limit: Duration) -> Vec<Remedy> {
+    pub(super) fn ask(&mut self, known: &KnownNode, client: &Client, limit: Duration) {
         let asked = now();
-        match known.status(client, limit) {
-            Ok(answer) => {
-                let measure = |clock| ClockOffset::measure(clock, asked, now());
-                let offset = answer.clock.and_then(measure).filter(|o| o.is_too_large());
-                self.sent_transactions = answer.last_block_sent_transactions;
-                self.signer = answer.signer.map(|signer| signer.state);
-                self.notices = answer.notices;
-                self.faults = answer.faults;
-                self.fill(answer.status, answer.absence);
-                let own = "that of the machine that runs this command";
-                self.problems
-                    .extend(offset.map(|offset| offset.problem("its clock", own)));
-                let of_clock = offset.map(|_| RemedyKind::SetClock.into());
-                let of_clock = of_clock.filter(|remedy| !answer.remedies.contains(remedy));
-                of_clock.into_iter().chain(answer.remedies).collect()
-            }
+        let answer = match known.status(client, limit) {
+            Ok(answer) => answer,
             Err(mut failure) => {
                 failure.message = without_passwords(&failure.message);
+                if known
+                    .member()
+                    .is_some_and(|member| member.dir.runs_in_other_container())
+                {
+                    failure.message += ". The node is running, but in another container";
+                    failure.help = "run this command there, as with `docker compose exec`".into();
+                }
                 self.failure = Some(failure);
-                Vec::new()
+                return;
             }
-        }
+        };
+        let measure = |clock| ClockOffset::measure(clock, asked, now());
+        let offset = answer
+            .clock
+            .and_then(measure)
+            .filter(|offset| offset.is_too_large());
+        let own_clock = "that of the machine that runs this command";
+        let status = answer.status;
+        self.answer = AnswerFacts {
+            problems: status.problems.clone(),
+            remedies: answer.remedies,
+            wrong_clock: offset.map(|offset| offset.problem("its clock", own_clock)),
+            has_diverged: status.alarm.is_some(),
+            is_syncing: status.sync.is_some(),
+            is_stalled: status.stands_still_seconds.is_some(),
+            is_starting: !status.ready || status.validator && !status.voting,
+        };
+        self.sent_transactions = answer.last_block_sent_transactions;
+        self.signer = answer.signer.map(|signer| signer.state);
+        self.notices = answer.notices;
+        self.faults = answer.faults;
+        self.fill(status, answer.absence);
     }
 
     fn fill(&mut self, status: api::Status, absence: Absence) {
@@ -243,7 +275,7 @@ impl NodeStatus {
         self.alarm = status.alarm;
         self.disputed = status.disputed;
         self.stands_still_seconds = status.stands_still_seconds;
-        self.problems.extend(status.problems);
+        self.public_key = Some(status.public_key);
         self.spaces = status.spaces;
     }
 }

@@ -52,6 +52,9 @@ pub fn process_state(member: &Member) -> ProcessState {
 
 /// Whether the process runs on after its launcher has ended.
 pub fn is_detached(process: Process) -> bool {
+    if process == Process::HIDDEN {
+        return true;
+    }
     let line = platform::command_line(process.pid);
     // The arguments of a process that is ending are gone.
     let is_there = |state| state != platform::ProcessState::Ending;
@@ -236,6 +239,12 @@ pub fn tail(path: &Path, bytes: u64) -> std::io::Result<(fs::File, Vec<u8>)> {
 pub fn signal(member: &Member, signal: Signal) -> Result<Process> {
     let name = &member.name;
     let process = member.dir.process().ok_or_else(|| not_running(name))?;
+    if process == Process::HIDDEN {
+        return Err(
+            Failure::failed("still_running", format!("{name} runs in another container"))
+                .help("run this command there"),
+        );
+    }
     process.signal(signal).map_err(|e| {
         let message = format!("cannot signal {name} (process {}): {e}", process.pid);
         Failure::failed("io", message)

@@ -2,6 +2,7 @@
 
 use crate::{
     config::NodeDir,
+    diagnosis::{FolderFault, FolderFaultKind as Kind},
     runtime::{
         monitoring::{
             clocks::block_in_future,
@@ -70,17 +71,31 @@ fn stamps(dir: &NodeDir) -> [FileStamp; 3] {
 
 /// The problems that a stopped node will report again after its start, in the same words. `last` is
 /// the header of its last block. Changes no file.
-pub fn problems_of_stopped(dir: &NodeDir, genesis: &Genesis, last: Option<&Header>) -> Vec<String> {
+pub fn faults_of_stopped(
+    dir: &NodeDir,
+    genesis: &Genesis,
+    last: Option<&Header>,
+) -> Vec<FolderFault> {
     let went_back = WentBack::read(&dir.went_back());
     if let Some(proof) = went_back.filter(|p| last.is_some_and(|last| last.hash() == p.block)) {
-        return vec![proof.to_string()];
+        return vec![FolderFault::new(Kind::AbandonedBranch, proof.to_string())];
     }
     let names = ValidatorNames::of_genesis(genesis);
     let name = |who: &Address| names.get(who).map_or_else(|| who.to_bech32(), Into::into);
     let own = dir.validator_key().ok().map(|key| key.address());
-    let mut problems = EvidenceFolder::new(&dir.evidence(), &Jobs::default()).problems(own, name);
-    problems.extend(last.and_then(|last| block_in_future(last.time, clock::now().unix)));
+    let mut faults = Vec::new();
+    for problem in EvidenceFolder::new(&dir.evidence(), &Jobs::default()).problems(own, name) {
+        faults.push(FolderFault::new(Kind::Evidence, problem));
+    }
+    if let Some(last) = last
+        && let Some(problem) = block_in_future(last.time, clock::now().unix)
+    {
+        faults.push(FolderFault::new(Kind::BlockInFuture(last.time), problem));
+    }
     let jobs = Jobs::default();
     Hole::check(dir, None, &jobs);
-    [problems, jobs.problems()].concat()
+    for problem in jobs.problems() {
+        faults.push(FolderFault::new(Kind::Gap, problem));
+    }
+    faults
 }

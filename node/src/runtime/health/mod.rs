@@ -1,30 +1,28 @@
-//! Checks whether this node works as it should, and reports what prevents it: in its status, its log, and by alarms.
+//! Observes a running node for its [diagnosis](crate::diagnosis), and raises its alarms.
 
+mod facts;
 mod figures;
 mod folder;
-mod obstacle;
-mod remedies;
-mod signer;
 mod stalled;
 #[cfg(test)]
 mod tests;
 
-pub use folder::{StartFiles, problems_of_stopped};
+pub use folder::{StartFiles, faults_of_stopped};
 
 use super::{
     lock,
     monitoring::{clocks::block_in_future, jobs::Job},
-    services::{Services, peer_heads::PeerHistory},
+    services::Services,
     storage::recovery::damage::Hole,
     threads::clock::now,
 };
 use crate::{
+    diagnosis::obstacle,
     handle::StateReader,
     replica::{Alarm, WaitingFor},
     tasks,
 };
 use ledger::{hash::Address, keys::PublicKey, units::Height};
-use obstacle::{Observations, obstacle};
 use std::{
     convert::Infallible,
     sync::Arc,
@@ -47,6 +45,9 @@ pub async fn watch_folder(services: &Arc<Services>, mut files: StartFiles) {
         // On a blocking thread, so that a slow disk does not hold up the network.
         let checked = tasks::spawn_blocking(move || {
             files.check(&shared.id, &shared.jobs);
+            shared
+                .diagnostics
+                .set_replaced(files.dir.replaced().exists());
             // A node whose snapshot was damaged, too, has a worse problem.
             if shared.diagnostics.lost_up_to <= Some(shared.chain.latest()) {
                 Hole::check(&files.dir, shared.chain.first_block(), &shared.jobs);
@@ -73,7 +74,7 @@ async fn save_state_after_damage(services: &Services) {
     }
 }
 
-/// Judges a node by what the owners of its state know.
+/// Reads what the owners of a node's state know about its health.
 pub struct Health<'a> {
     services: &'a Services,
 }
@@ -130,20 +131,9 @@ impl<'a> Health<'a> {
         noticed_at.is_some() && noticed_at > saved()
     }
 
-    fn job_problems(&self) -> Vec<String> {
-        let mut problems = self.services.jobs.problems();
-        // Most of them advise a restart.
-        if self.has_unsaved_state() {
-            for problem in &mut problems {
-                problem.push_str(". But do not stop the node before it has saved its state");
-            }
-        }
-        problems
-    }
-
     /// Logs a new obstacle. Raises an alarm as long as this validator does not vote, its votes do not count, or no block becomes final.
     fn check(&self) {
-        if self.services.alarms.needs_upgrade().is_some() {
+        if self.services.alarms.needs_upgrade().is_some() || self.diverged().is_some() {
             return;
         }
         for alarm in self
@@ -154,7 +144,10 @@ impl<'a> Health<'a> {
         {
             self.services.alarms.raise(alarm);
         }
-        let obstacle = self.obstacle();
+        let obstacle = match self.services.diagnostics.went_back() {
+            Some(proof) => Some(proof.to_string()),
+            None => obstacle(&self.observations()),
+        };
         {
             let mut logged = lock(&self.services.diagnostics.logged_obstacle);
             if *logged != obstacle
@@ -198,7 +191,7 @@ impl<'a> Health<'a> {
             .map(|peer| alarms.label_of(&peer.address()));
         let mut names: Vec<String> = names.collect();
         names.sort();
-        let mut notices = Vec::new();
+        let mut notices = self.services.address_notices();
         if !names.is_empty() {
             let links = if names.len() == 1 { "link" } else { "links" };
             notices.push(format!(
@@ -243,105 +236,6 @@ impl<'a> Health<'a> {
         stalled::text(waiting, |validator| self.services.alarms.name_of(validator))
     }
 
-    /// Why the node cannot follow the chain, if a reason is known.
-    fn obstacle(&self) -> Option<String> {
-        let Services {
-            id,
-            network,
-            chain,
-            replica,
-            heads,
-            sync_status,
-            diagnostics,
-            ..
-        } = self.services;
-        if let Some(proof) = diagnostics.went_back() {
-            return Some(proof.to_string());
-        }
-        if network.is_refused() && network.peers().is_empty() {
-            let key = id.node_key.to_bech32();
-            return Some(format!(
-                "the network is private, and this node is no member: the validators admit it with \
-                 `tintype tx member add {key}`"
-            ));
-        }
-        if network.is_refused_by_other_chain() && network.peers().is_empty() {
-            return Some("a peer runs another chain, which is private: compare genesis.json and `p2p.peers` with those of the other nodes".into());
-        }
-        let own = id.public_key.address();
-        if chain.next_validators().iter().all(|v| v.address == own) {
-            let no_snapshot = diagnostics.no_snapshot();
-            return no_snapshot.filter(|_| !replica.is_running());
-        }
-        let next = chain.latest().next();
-        let has_next = |peer: &PeerHistory| peer.earliest_block.is_some_and(|first| first <= next);
-        let executes_blocks = replica.is_running();
-        let waits_for_blocks = executes_blocks
-            && sync_status.snapshot_progress().is_none()
-            && !replica.is_downloading()
-            && chain.stalled().is_some();
-        obstacle(&Observations {
-            waited: diagnostics.elapsed(),
-            peers: network.peers().len(),
-            had_peer: diagnostics.had_peer(),
-            had_connection: network.metrics().connections_opened > 0,
-            other_chain: diagnostics.met_other_chain(),
-            no_snapshot: diagnostics.no_snapshot(),
-            executes_blocks,
-            next,
-            has_next: heads.histories_reaching(next).iter().any(has_next),
-            is_left_behind: waits_for_blocks && chain.highest_certified() >= next,
-        })
-    }
-
-    /// Everything that prevents this node from working as it should, each as a sentence.
-    pub fn problems(&self) -> Vec<String> {
-        // All other problems would follow from this one, and blame healthy nodes.
-        if let Some(problem) = self.services.alarms.needs_upgrade() {
-            return vec![problem];
-        }
-        if let Some(proof) = self.services.diagnostics.went_back() {
-            return vec![proof.to_string()];
-        }
-        let obstacle = self.obstacle();
-        // A node that gets no blocks cannot tell what the chain waits for, and would blame healthy validators.
-        let waiting = self
-            .waiting_for()
-            .filter(|waiting| obstacle.is_none() && waiting.height > self.services.chain.latest());
-        let stalled = waiting.map(|waiting| {
-            let (height, text) = (waiting.height, self.text_of(&waiting));
-            format!("no block becomes final: height {height} waits for {text}")
-        });
-        let votes_missing = self.votes_missing().map(|_| {
-            "this validator's votes do not count: other validators' certificates contain none of them. No validator says that they arrive"
-                .to_owned()
-        });
-        let obstacle = obstacle.map(|why| format!("this node cannot follow the chain: {why}"));
-        let problems = self
-            .before_genesis()
-            .into_iter()
-            .chain(self.lost_blocks())
-            .chain(obstacle)
-            .chain(stalled);
-        let not_voting = self.not_voting_alarm().map(|alarm| alarm.to_string());
-        let problems = problems.chain(votes_missing).chain(not_voting);
-        let problems = problems.chain(self.signer_problem().map(|(text, _)| text));
-        let problems = problems.chain(self.double_signers());
-        let problems = problems.chain(self.differing_roots());
-        let problems = problems.chain(self.wrong_clocks().into_iter().map(|a| a.to_string()));
-        let problems = problems.chain(self.job_problems());
-        let absent = self.services.absence.alarms();
-        problems
-            .chain(absent.iter().map(Alarm::to_string))
-            .collect()
-    }
-
-    fn signer_problem(&self) -> Option<(String, api_types::Remedy)> {
-        let (link, replica) = (self.services.signer.as_ref()?, &self.services.replica);
-        let stalled_at = replica.waiting_for().map(|waiting| waiting.height);
-        signer::problem(link.address(), link.state(), stalled_at)
-    }
-
     fn double_signers(&self) -> Vec<String> {
         let own = self.services.id.public_key.address();
         let name = |validator: &Address| self.services.alarms.label_of(validator);
@@ -362,22 +256,26 @@ impl<'a> Health<'a> {
         differing.into_iter().map(problem).collect()
     }
 
-    fn wrong_clocks(&self) -> Vec<Alarm> {
-        let Services {
-            id,
-            chain,
-            diagnostics,
-            ..
-        } = self.services;
-        let (own, height) = (id.public_key.address(), chain.latest());
+    fn differing_clocks(&self) -> Vec<(Address, String)> {
+        let own = self.services.id.public_key.address();
+        let validators = self.services.chain.next_validators();
         let name = |validator: &Address| self.services.alarms.label_of(validator);
-        let mut wrong = diagnostics
+        self.services
+            .diagnostics
             .clocks
-            .wrong(own, &chain.next_validators(), name);
+            .wrong(own, &validators, name)
+    }
+
+    fn block_in_future(&self) -> Option<String> {
+        block_in_future(self.services.chain.head()?.header.time, now().unix)
+    }
+
+    fn wrong_clocks(&self) -> Vec<Alarm> {
+        let own = self.services.id.public_key.address();
+        let height = self.services.chain.latest();
+        let mut wrong = self.differing_clocks();
         if wrong.is_empty() {
-            let head = chain.head();
-            let problem = head.and_then(|head| block_in_future(head.header.time, now().unix));
-            wrong.extend(problem.map(|problem| (own, problem)));
+            wrong.extend(self.block_in_future().map(|problem| (own, problem)));
         }
         let alarm = |(node, problem)| Alarm::ClockWrong {
             node,

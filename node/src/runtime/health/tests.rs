@@ -195,7 +195,7 @@ async fn a_validator_whose_votes_do_not_count_reports_it() {
     }
     node.health().check();
     assert_eq!(node.alarms(), ["votes_missing"]);
-    let problems = node.health().problems().concat();
+    let problems = node.health().diagnosis().problems.concat();
     assert!(
         problems.contains("this validator's votes do not count"),
         "{problems}"
@@ -204,7 +204,7 @@ async fn a_validator_whose_votes_do_not_count_reports_it() {
     // It is only slow if another validator gets its votes.
     assert!(node.services.vote_inclusion.is_in_doubt());
     node.services.vote_inclusion.record_heard();
-    assert_eq!(node.health().problems(), [""; 0]);
+    assert_eq!(node.health().diagnosis().problems, [""; 0]);
 }
 
 #[tokio::test]
@@ -221,11 +221,11 @@ async fn a_wiped_validator_that_cannot_vote_reports_what_it_needs() {
     *lock(&node.services.diagnostics.not_voting_since) = Some(begun);
     node.health().check();
     assert_eq!(node.alarms(), ["not_voting"]);
-    let problems = node.health().problems().concat();
+    let problems = node.health().diagnosis().problems.concat();
     assert!(problems.contains("3 is needed"), "{problems}");
 
     node.services.replica.set_not_voting(None);
-    assert_eq!(node.health().problems(), [""; 0]);
+    assert_eq!(node.health().diagnosis().problems, [""; 0]);
 }
 
 /// The replica's thread updates this only twice a second. The status must not show it when the height is over.
@@ -237,7 +237,7 @@ async fn a_height_that_is_over_is_not_reported_as_a_problem() {
         ..waiting(&node)
     };
     node.wait_for(Some(over));
-    assert_eq!(node.health().problems(), [""; 0]);
+    assert_eq!(node.health().diagnosis().problems, [""; 0]);
 }
 
 /// Getting a large state can take a minute. That does not mean that blocks are missing.
@@ -309,7 +309,7 @@ async fn a_node_that_gets_no_blocks_reports_it_and_blames_no_validator() {
     let waiting = Some(waiting(&node));
     node.services.chain.age(Duration::from_secs(60));
     node.wait_for(waiting.clone());
-    let problems = node.health().problems().concat();
+    let problems = node.health().diagnosis().problems.concat();
     assert!(
         problems.contains("waits for prevotes of node"),
         "{problems}"
@@ -318,7 +318,7 @@ async fn a_node_that_gets_no_blocks_reports_it_and_blames_no_validator() {
 
     node.report_later_block(1);
     node.wait_for(waiting);
-    let problems = node.health().problems().concat();
+    let problems = node.health().diagnosis().problems.concat();
     assert!(problems.contains("no peer sends block 4"), "{problems}");
     assert!(!problems.contains("waits for"), "{problems}");
     assert_eq!(node.alarms(), ["cannot_follow"]);
@@ -334,7 +334,7 @@ async fn a_node_that_was_offline_for_too_long_asks_for_a_trusted_block() {
     let has_newer = catch_up::before_start(&node.services, &sync, 1, stopping).await;
     assert!(!has_newer.unwrap());
     node.wait_for(Some(waiting(&node)));
-    let problems = node.health().problems().concat();
+    let problems = node.health().diagnosis().problems.concat();
     for words in ["no peer has block 4 any more", "--trust HEIGHT:HASH"] {
         assert!(problems.contains(words), "{problems}");
     }
@@ -351,7 +351,7 @@ async fn a_validator_with_another_root_is_a_problem_until_it_agrees() {
         let (height, root) = (Height(height), StateRoot([attested; 32]));
         chain.record_own_root(height, StateRoot([1; 32]), &services.alarms);
         chain.record_attestation(validator, AttestedRoot { height, root }, &services.alarms);
-        let found = node.health().problems().concat();
+        let found = node.health().diagnosis().problems.concat();
         assert_eq!(found.matches(ANOTHER_ROOT).count(), problems, "{found}");
     }
 }
@@ -378,7 +378,7 @@ async fn a_peers_proof_of_double_signing_is_checked_and_passed_on() {
     assert_eq!(node.alarms(), ["equivocation"]);
     let shown = node.services.evidence.newest();
     assert_eq!(shown, Some(proof));
-    let problems = node.health().problems().concat();
+    let problems = node.health().diagnosis().problems.concat();
     assert!(problems.contains("two conflicting messages"), "{problems}");
 }
 

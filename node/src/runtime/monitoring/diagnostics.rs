@@ -14,6 +14,9 @@ use std::{
     time::{Duration, Instant},
 };
 
+/// How long a peer of another chain is remembered. A configured one is dialled every few seconds.
+const OTHER_CHAIN_REMEMBERED: Duration = Duration::from_secs(20);
+
 /// A peer has proven that the chain has left this node's history.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct WentBack {
@@ -54,7 +57,9 @@ pub struct Diagnostics {
     file: PathBuf,
     started: Instant,
     had_peer: AtomicBool,
-    met_other_chain: AtomicBool,
+    met_other_chain_at: Mutex<Option<Instant>>,
+    /// Whether a restore has marked the folder since the node started.
+    is_replaced: AtomicBool,
     /// Why this node cannot get a snapshot that it needs, as the end of a sentence.
     no_snapshot: Mutex<Option<String>>,
 }
@@ -70,7 +75,8 @@ impl Diagnostics {
             went_back: Mutex::new(WentBack::read(&file)),
             file,
             had_peer: AtomicBool::new(false),
-            met_other_chain: AtomicBool::new(false),
+            met_other_chain_at: Mutex::default(),
+            is_replaced: AtomicBool::new(false),
             no_snapshot: Mutex::default(),
         }
     }
@@ -88,11 +94,19 @@ impl Diagnostics {
     }
 
     pub fn met_other_chain(&self) -> bool {
-        self.met_other_chain.load(Ordering::Relaxed)
+        lock(&self.met_other_chain_at).is_some_and(|at| at.elapsed() < OTHER_CHAIN_REMEMBERED)
     }
 
     pub fn set_met_other_chain(&self) {
-        self.met_other_chain.store(true, Ordering::Relaxed);
+        *lock(&self.met_other_chain_at) = Some(Instant::now());
+    }
+
+    pub fn is_replaced(&self) -> bool {
+        self.is_replaced.load(Ordering::Relaxed)
+    }
+
+    pub fn set_replaced(&self, is_replaced: bool) {
+        self.is_replaced.store(is_replaced, Ordering::Relaxed);
     }
 
     pub fn went_back(&self) -> Option<WentBack> {

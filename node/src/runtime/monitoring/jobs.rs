@@ -173,8 +173,12 @@ impl Jobs {
         lock(&self.0).values().cloned().collect()
     }
 
-    pub fn remedies(&self) -> Vec<RemedyKind> {
-        lock(&self.0).keys().map(|job| job.remedy()).collect()
+    /// Like [`Self::problems`], each with what ends the failure.
+    pub fn failing(&self) -> Vec<(String, RemedyKind)> {
+        let jobs = lock(&self.0);
+        jobs.iter()
+            .map(|(job, problem)| (problem.clone(), job.remedy()))
+            .collect()
     }
 
     /// Records a read of the block log. Damage stays a problem when another block can be read.

@@ -175,7 +175,11 @@ fn handle(
         Event::Acknowledged { peer, probe } => services.envelopes.acknowledge(peer, probe),
         Event::WrongChain { peer, theirs } => {
             tracing::warn!(%peer, theirs, "a peer belongs to another chain");
-            services.diagnostics.set_met_other_chain();
+            // Anybody can connect with another chain, which says nothing about this one.
+            let is_validator = services.chain.is_validator(&services.network.key_of(peer));
+            if is_validator || services.network.peers().is_empty() {
+                services.diagnostics.set_met_other_chain();
+            }
         }
         Event::Gossip(gossip) if !services.listens_to(gossip.from) => {
             services.drop_gossip(&gossip, DropReason::OtherBranch);

@@ -109,6 +109,10 @@ impl Backend for FakeNode {
         None
     }
 
+    fn last_vote_age(&self, _: &PublicKey) -> Option<Duration> {
+        None
+    }
+
     fn notices(&self) -> Vec<String> {
         Vec::new()
     }

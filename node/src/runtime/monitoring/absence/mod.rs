@@ -48,6 +48,14 @@ pub struct ChainTip {
     /// The validators of the next height.
     pub validators: ValidatorSet,
     pub is_voting: bool,
+    pub spare_over_links: Option<SpareOverLinks>,
+}
+
+/// What may still fail if missing links between validators lower the tolerance.
+#[derive(Clone, Copy)]
+pub struct SpareOverLinks {
+    pub validators: u64,
+    pub power: i64,
 }
 
 pub struct AbsenceWatch {
@@ -95,6 +103,10 @@ impl AbsenceWatch {
     /// Records a verified vote from the network. `is_direct` says whether its signer has sent it.
     pub fn record_vote(&self, vote: &Vote, is_direct: bool) {
         lock(&self.roll).record_vote(vote, is_direct, Instant::now());
+    }
+
+    pub fn last_vote_at(&self, validator: &Address) -> Option<Instant> {
+        lock(&self.roll).last_vote_at(validator)
     }
 
     pub fn is_relayed(&self, validator: &Address) -> bool {
@@ -231,8 +243,13 @@ impl Findings {
         let mut absent: Vec<_> = absentees.iter().filter_map(describe).collect();
         let ended = self.outages.update(&mut absent, tip.height, unix);
         self.renewed_at = now;
+        let mut figure = tolerance(set, &absent, source);
+        if let Some(limit) = tip.spare_over_links {
+            figure.spare_validators = figure.spare_validators.min(limit.validators);
+            figure.spare_power = figure.spare_power.min(limit.power);
+        }
         self.absence = Absence {
-            fault_tolerance: Some(tolerance(set, &absent, source)),
+            fault_tolerance: Some(figure),
             absent_validators: Some(absent),
         };
         Some(ended)

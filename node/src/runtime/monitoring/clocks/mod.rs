@@ -77,9 +77,12 @@ pub fn block_in_future(block: TimestampMs, now: TimestampMs) -> Option<String> {
     // Its proposer's clock and this one may each be off by the tolerance.
     (ahead_ms > 2 * TOLERANCE_MS).then(|| {
         let offset = ClockOffset(-i128::from(ahead_ms));
+        // Rounded up, so that the sentence does not change with each block.
+        let until = TimestampMs(block.0.div_ceil(60_000).saturating_mul(60_000));
         format!(
-            "this node's clock is {offset} the time of its last block. Set the clock. If it is \
-             right, validators' clocks were ahead, and each block adds 1 ms until that time has come"
+            "this node's clock is {offset} the time of its last block. If the clock is right, the \
+             validators' clocks were ahead. Transactions are still committed, but until {until} \
+             blocks have a wrong time, and clients may refuse to verify answers"
         )
     })
 }
@@ -96,6 +99,13 @@ impl ValidatorClocks {
 
     pub fn record(&self, validator: Address, offset: ClockOffset) {
         lock(&self.0).insert(validator, (Instant::now(), offset));
+    }
+
+    /// Whether the clock of a connected validator agrees with that of this node.
+    pub fn confirm_own(&self) -> bool {
+        lock(&self.0)
+            .values()
+            .any(|(_, offset)| !offset.is_too_large())
     }
 
     pub fn retain(&self, is_connected: impl Fn(&Address) -> bool) {

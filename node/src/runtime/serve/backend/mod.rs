@@ -84,7 +84,7 @@ impl Backend for Services {
     }
 
     fn remedies(&self) -> Vec<api_types::Remedy> {
-        Health::of(self).remedies()
+        Health::of(self).diagnosis().remedies
     }
 
     fn notices(&self) -> Vec<String> {
@@ -107,6 +107,10 @@ impl Backend for Services {
 
     fn absence(&self) -> Absence {
         self.absence.absence()
+    }
+
+    fn last_vote_age(&self, validator: &PublicKey) -> Option<std::time::Duration> {
+        Some(self.absence.last_vote_at(&validator.address())?.elapsed())
     }
 
     fn outages(&self) -> Outages {
@@ -167,7 +171,12 @@ impl Services {
             earliest_block,
             backfill: self.backfills.then(|| Backfill {
                 earliest: earliest_block,
-                target: self.genesis().base_height().next(),
+                target: earliest_block
+                    .filter(|_| {
+                        self.has_backfilled
+                            .load(std::sync::atomic::Ordering::Relaxed)
+                    })
+                    .unwrap_or_else(|| self.genesis().base_height().next()),
             }),
             block_hash: head.as_ref().map(Header::hash),
             block_time: head.as_ref().map(|header| header.time),
@@ -184,7 +193,7 @@ impl Services {
             disputed: chain.disputed().as_ref().map(State::height),
             round: self.replica.round(),
             stands_still_seconds: stalled.map(|since| since.as_secs()),
-            problems: Health::of(self).problems(),
+            problems: Health::of(self).diagnosis().problems,
             votes_included: self.vote_inclusion.recent(),
             ready,
             spaces: Vec::new(),

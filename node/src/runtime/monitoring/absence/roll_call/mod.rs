@@ -69,6 +69,8 @@ enum Standing {
 #[derive(Clone, Copy, Debug, Default)]
 struct Voter {
     last: Option<VotePosition>,
+    /// When a vote last arrived that was no repeat.
+    last_vote_at: Option<Instant>,
     /// The height of the last vote that the validator has sent to this node itself.
     last_direct: Option<Height>,
     silence: Option<Silence>,
@@ -157,6 +159,9 @@ impl RollCall {
         self.missed.record_vote(&vote.validator, vote.height);
         voter.last_direct = voter.last_direct.max(is_direct.then_some(vote.height));
         let position = Some(position(vote));
+        if position > voter.last {
+            voter.last_vote_at = Some(now);
+        }
         // Any peer can repeat the old votes of a dead validator. That must not hide a validator
         // for whom the chain waits.
         if position > voter.last || is_direct || position >= self.own_last {
@@ -164,6 +169,10 @@ impl RollCall {
             voter.answer();
             self.witnessed_at = Some(now);
         }
+    }
+
+    pub fn last_vote_at(&self, validator: &Address) -> Option<Instant> {
+        self.voters.get(validator)?.last_vote_at
     }
 
     /// Whether other nodes pass this validator's votes on. Then it needs no connection to this one.

@@ -1,19 +1,27 @@
 //! Finds out why a node cannot follow the chain, in words that help its operator. Pure.
 
-use ledger::units::Height;
+use ledger::{keys::PublicKey, units::Height};
 use std::time::Duration;
 
 /// How long a node searches for peers before it reports that it finds none.
 const PATIENCE: Duration = Duration::from_secs(4);
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Observations {
     pub waited: Duration,
     pub peers: usize,
     pub had_peer: bool,
     /// Whether a connection was ever made, even if it failed later.
     pub had_connection: bool,
+    /// Whether a node that this one expects on its chain has recently answered for another chain.
     pub other_chain: bool,
+    /// This node's key, if a peer has recently refused it because the chain is private.
+    pub refused_key: Option<PublicKey>,
+    /// Why this host cannot dial any of the node's peers.
+    pub undialable: Option<String>,
+    pub is_sole_validator: bool,
+    /// Whether this node has had no block for a long time.
+    pub is_stalled: bool,
     /// Why this node cannot get a snapshot that it needs.
     pub no_snapshot: Option<String>,
     /// Whether it executes blocks. A new node, or one that follows only some spaces, waits only for a snapshot.
@@ -26,18 +34,49 @@ pub struct Observations {
     pub is_left_behind: bool,
 }
 
+impl Observations {
+    pub(super) const fn is_shut_out(&self) -> bool {
+        self.refused_key.is_some() && self.peers == 0
+    }
+
+    /// Members that a restore has left behind can still be connected to each other.
+    pub(super) const fn has_peers_of_other_chain(&self) -> bool {
+        self.other_chain && !self.is_sole_validator && (self.peers == 0 || self.is_stalled)
+    }
+}
+
 /// Why the node cannot follow the chain, if a reason is known.
 pub fn obstacle(observed: &Observations) -> Option<String> {
+    if let Some(key) = observed.refused_key.filter(|_| observed.is_shut_out()) {
+        return Some(format!(
+            "the network is private, and this node is no member: the validators admit it with \
+             `tintype tx member add {}`",
+            key.to_bech32()
+        ));
+    }
+    if observed.has_peers_of_other_chain() {
+        return Some(
+            "its peers belong to another chain, as after a restore: compare genesis.json and \
+             `p2p.peers` with those of the other nodes"
+                .into(),
+        );
+    }
+    if observed.is_sole_validator {
+        return observed
+            .no_snapshot
+            .clone()
+            .filter(|_| !observed.executes_blocks);
+    }
     if observed.waited < PATIENCE {
         return None;
     }
     if observed.peers > 0 {
         return no_blocks(observed);
     }
-    let why = if observed.had_peer {
+    let why = if let Some(why) = &observed.undialable {
+        why
+    } else if observed.had_peer {
         "it has lost all its peers: check its network, and that no other machine uses the same key"
-    } else if observed.other_chain {
-        "the nodes that it reaches belong to another chain: compare their genesis.json with its own"
     } else if observed.had_connection {
         "the nodes that it reaches close the connection: they have no room for another peer"
     } else {
@@ -77,15 +116,9 @@ mod tests {
     fn without_peers() -> Observations {
         Observations {
             waited: PATIENCE,
-            peers: 0,
-            had_peer: false,
-            had_connection: false,
-            other_chain: false,
-            no_snapshot: None,
             executes_blocks: true,
             next: Height(7),
-            has_next: false,
-            is_left_behind: false,
+            ..Observations::default()
         }
     }
 
@@ -104,8 +137,6 @@ mod tests {
         assert_mentions(&observed, "reaches no other node");
         observed.had_connection = true;
         assert_mentions(&observed, "no room");
-        observed.other_chain = true;
-        assert_mentions(&observed, "another chain");
         observed.had_peer = true;
         assert_mentions(&observed, "lost all its peers");
         observed.waited = Duration::ZERO;

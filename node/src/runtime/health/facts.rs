@@ -1,0 +1,158 @@
+//! Gathers from the owners of a node's state what [`diagnose`] needs.
+
+use super::Health;
+use crate::{
+    diagnosis::{
+        Diagnosis, Facts, FolderFault, FolderFaultKind, NodeFacts, Observations, RuntimeFacts,
+        SignerFacts, diagnose,
+    },
+    replica::Alarm,
+    runtime::services::{Services, peer_heads::PeerHistory},
+};
+use api_types::RemedyValidator;
+use ledger::validators::Validator;
+
+impl Health<'_> {
+    pub fn diagnosis(&self) -> Diagnosis {
+        let mut facts = Facts {
+            node: NodeFacts::Running(Box::new(self.runtime_facts())),
+            ..Facts::default()
+        };
+        if let Some(faults) = &self.services.faults {
+            facts.injected = faults.active();
+        }
+        if self.services.diagnostics.is_replaced() {
+            let text = "a restore has replaced this node's chain, and has taken over its key";
+            facts
+                .folder
+                .push(FolderFault::new(FolderFaultKind::Replaced, text));
+        }
+        diagnose(&facts)
+    }
+
+    fn runtime_facts(&self) -> RuntimeFacts {
+        let services = self.services;
+        let Services {
+            id,
+            chain,
+            replica,
+            alarms,
+            diagnostics,
+            ..
+        } = services;
+        let lost_blocks = self.lost_blocks();
+        let is_stalled = chain.stalled().is_some() && chain.highest_certified() <= chain.latest();
+        let waiting = self
+            .waiting_for()
+            .filter(|waiting| waiting.height > chain.latest());
+        let not_voting = self.not_voting_alarm().map(|alarm| alarm.to_string());
+        let witness = services.network.witness_of_shared_key();
+        RuntimeFacts {
+            node_key: Some(id.node_key),
+            is_validator: chain.is_validator(&id.public_key),
+            validators: if is_stalled || lost_blocks.is_some() {
+                self.named_validators()
+            } else {
+                Vec::new()
+            },
+            last_block_time: chain.head().map(|head| head.header.time),
+            network: self.observations(),
+            key_shared_at: witness
+                .map(|peer| alarms.label_of(&services.network.key_of(peer).address())),
+
+            needs_upgrade: alarms.needs_upgrade(),
+            went_back: diagnostics.went_back().map(|proof| proof.to_string()),
+            before_genesis: self.before_genesis(),
+            is_stalled,
+            stalled_height: replica.waiting_for().map(|waiting| waiting.height),
+            waiting_for: waiting.map(|waiting| self.text_of(&waiting)),
+            absent_validators: services
+                .absence
+                .alarms()
+                .iter()
+                .map(Alarm::to_string)
+                .collect(),
+            lacks_state: !replica.is_running() && services.past.is_none(),
+            lacks_own_blocks: diagnostics.lost_up_to > Some(chain.latest()),
+            lost_blocks,
+
+            votes_missing: self.votes_missing().is_some(),
+            not_voting: not_voting.zip(replica.why_not_voting()),
+            signer: services.signer.as_ref().map(|link| SignerFacts {
+                address: link.address().into(),
+                state: link.state(),
+            }),
+            double_signers: self.double_signers(),
+            has_diverged: self.diverged().is_some(),
+            differing_roots: self.differing_roots(),
+
+            wrong_clocks: self
+                .differing_clocks()
+                .into_iter()
+                .map(|(_, text)| text)
+                .collect(),
+            block_in_future: self.block_in_future(),
+            is_clock_confirmed: diagnostics.clocks.confirm_own(),
+            failing_jobs: services.jobs.failing(),
+            is_backfilling: self.is_backfilling(),
+            has_unsaved_state: self.has_unsaved_state(),
+        }
+    }
+
+    pub(super) fn observations(&self) -> Observations {
+        let Services {
+            id,
+            network,
+            chain,
+            replica,
+            heads,
+            sync_status,
+            diagnostics,
+            ..
+        } = self.services;
+        let next = chain.latest().next();
+        let has_next = |peer: &PeerHistory| peer.earliest_block.is_some_and(|first| first <= next);
+        let executes_blocks = replica.is_running();
+        let waits_for_blocks = executes_blocks
+            && sync_status.snapshot_progress().is_none()
+            && !replica.is_downloading()
+            && chain.stalled().is_some();
+        let is_own = |validator: &Validator| validator.public_key == id.public_key;
+        Observations {
+            waited: diagnostics.elapsed(),
+            peers: network.peers().len(),
+            had_peer: diagnostics.had_peer(),
+            had_connection: network.metrics().connections_opened > 0,
+            other_chain: diagnostics.met_other_chain() || network.is_refused_by_other_chain(),
+            refused_key: network.is_refused().then_some(id.node_key),
+            undialable: self.services.why_no_peer(),
+            is_sole_validator: chain.next_validators().iter().all(is_own),
+            is_stalled: waits_for_blocks,
+            no_snapshot: diagnostics.no_snapshot(),
+            executes_blocks,
+            next,
+            has_next: heads.histories_reaching(next).iter().any(has_next),
+            is_left_behind: waits_for_blocks && chain.highest_certified() >= next,
+        }
+    }
+
+    fn is_backfilling(&self) -> bool {
+        let own = self.services.chain.first_block();
+        let has_more = |peer: &PeerHistory| peer.earliest_block.is_some_and(|at| Some(at) < own);
+        self.services.backfills && self.services.heads.histories().iter().any(has_more)
+    }
+
+    fn named_validators(&self) -> Vec<RemedyValidator> {
+        let named = |one: &Validator| {
+            let name = self.services.alarms.name_of(&one.address);
+            let name = name.unwrap_or_else(|| format!("validator-{:.8}", one.address));
+            RemedyValidator::new(name, one.public_key, one.power)
+        };
+        self.services
+            .chain
+            .next_validators()
+            .iter()
+            .map(named)
+            .collect()
+    }
+}

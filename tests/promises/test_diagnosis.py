@@ -1,0 +1,156 @@
+"""`node`, `status` and `doctor` say the same about a node, and their advice works as printed."""
+
+import os
+import shutil
+import subprocess
+import time
+from dataclasses import replace
+
+from harness.fixtures import set_clock
+from harness.program import eventually
+from harness.scene import PAYEE, addresses
+from test_remedies import Remedies
+
+
+def kinds(answer):
+    return [remedy["kind"] for remedy in answer["remedies"]]
+
+
+class Folders(Remedies):
+    def agreed_remedy(self, folder):
+        [refused] = self.program(f"node --dir {folder}", 1)["remedies"]
+        for command in ("status", "doctor"):
+            code, answer = self.program.run(f"{command} --dir {folder}")
+            self.assertNotEqual(code, 0)
+            self.assertEqual(answer.get("remedies"), [refused], command)
+        return refused
+
+    def test_an_unfinished_join(self):
+        program, net = self.program, self.network({"a": 1})
+        net.commit("a", *net.payments("alice", 1))
+        line = program("invite --dir a")["invitation"]
+        with net.paused("a"):
+            joining = program.spawn(f"join {line} --dir late {addresses(program, ['late'])['late']}")
+            eventually("the join has begun", (program.folder / "late/process.lock").exists)
+            joining.kill()
+            joining.wait()
+        self.shell(f"LINE={line}; {self.agreed_remedy('late')['command']} >late.out 2>&1")
+        net.start("late")
+        program("status --ready --wait 60 --dir late")
+        self.assertEqual(self.paid("late"), 1)
+
+    def test_each_broken_file(self):
+        net = self.network({"b": 1})
+        net.commit("b", *net.payments("alice", 1))
+        net.stop("b")
+        self.copy("b", "intact")
+        for damage, kind in (
+            ("touch b/replaced", "switch_folder"),
+            ("rm b/key", "fix_files"),
+            ("chmod 644 b/key", "fix_files"),
+            ("rm b/genesis.json", "fix_files"),
+            ("echo { >b/genesis.json", "fix_files"),
+            ("echo typo = 1 >>b/tintype.toml", "fix_files"),
+            ("echo --repare >b/start-once", "fix_files"),
+            ("truncate -s 100 b/wal/promises", "from_backup"),
+        ):
+            with self.subTest(damage):
+                self.copy("intact", "b")
+                self.shell(damage)
+                self.assertEqual(self.agreed_remedy("b")["kind"], kind)
+
+    def test_a_node_in_another_pid_namespace_is_running(self):
+        net = self.network({"c": 1})
+        net.commit("c", *net.payments("alice", 1))
+        unshare = ["unshare", *["--map-current-user"] * bool(os.geteuid()), "--pid", "--fork", "--mount-proc"]
+        inside = replace(self.program, enter=lambda words: [*unshare, *words])
+        self.assert_has(inside("status --dir c")["nodes"][0], state="running", pid=None)
+        inside("doctor --dir c")
+        restore = f"restore c --dir c-next --key c/key --validator c={net.keys['c'].public_key} --label next"
+        self.assertIn(b"is still running", inside.execute(restore).stderr)
+        eventually("the node knows of the restore", lambda: kinds(self.program.status("c")) == ["switch_folder"])
+
+    def test_a_command_for_another_host_needs_its_folder(self):
+        program, net = self.program, self.network({"d": 1})
+        net.commit("d", *net.payments("alice", 1))
+        program.write("d/hole.json", {"first": 0, "damaged": 0})
+        [remedy] = eventually("a remedy", lambda: program.run(f"status {program.url('d')}")[1]["remedies"])
+        done = subprocess.run(["sh", "-c", f"echo {remedy['command']}"], env=program.env, capture_output=True)
+        self.assertIn(b"TINTYPE_DIR", done.stderr)
+        self.shell(f"TINTYPE_DIR=d; {remedy['command']}")
+        program("status --wait 60 --dir d")
+
+    def test_a_chain_whose_clocks_were_ahead(self):
+        program = self.program
+        program.start_testnet("--validators 2")
+        self.addCleanup(program, "testnet down")
+        program("testnet down")
+        ahead = replace(program, env=dict(program.env))
+        set_clock(ahead, int(time.time()) + 3600)
+        ahead("testnet --detach")
+        ahead(f"tx transfer alice {PAYEE} 1 --yes")
+        program("testnet down")
+        program("testnet --detach")
+        self.assertRegex(program("query account bob", 4)["error"]["message"], r"until about \d{4}-")
+        eventually("only waiting is advised", lambda: kinds(program("status", 1)) == ["wait_for_time"])
+        self.assertIn("query --unverified", program("doctor", 1)["remedies"][0]["action"])
+        program("tx transfer alice bob 2")
+        self.assertEqual(program("query --unverified account bob")["balance"], 1_000_002)
+
+
+class Networks(Remedies):
+    def test_validators_with_hidden_apis(self):
+        program, net = self.program, self.network(dict.fromkeys("abcd", 1))
+        closed = program.reserve_ports()
+        for node in "bcd":
+            net.stop(node)
+            program.configure(node, "[http]", f'[http]\nadvertise = "http://127.0.0.1:{closed}"')
+            net.start(node)
+        eventually("a reaches no other API", lambda: len(program("status --wait 60 --dir a")["others"]) == 3)
+
+        for options in ("", "--node a"):
+            roots = program(f"verify roots --dir a {options}")
+            self.assert_has(roots["certificate"], root=roots["root"], height=roots["height"])
+            self.assertGreaterEqual(len(set(roots["certificate"]["signers"]) & set("abcd")), 3, roots)
+
+        # A paused validator stays connected, like one whose host has lost power.
+        with net.paused("d"):
+            self.assert_fails("status --wait 2 --dir a", 1, "unhealthy")
+        program("status --wait 60 --dir a")
+
+    def test_a_copied_folder_names_the_shared_key(self):
+        program, net = self.program, self.network({"e": 1, "member": 0})
+        program.reach("member", 2)
+        net.stop("member")
+        self.copy("member", "twin")
+        program(f"init --dir settings --listen 127.0.0.1:0 --http 127.0.0.1:0 --peer {program.status('e')['p2p'][0]}")
+        shutil.copy(program.folder / "settings/tintype.toml", program.folder / "twin")
+        net.start("member", "twin")
+        key = net.keys["member"].public_key
+        for node in ("member", "twin"):
+            self.assertEqual(self.remedy("stop_copy", node)["key"], key)
+            self.assertIn("this node's key ttpub1", str(program(f"doctor --dir {node}", 1)))
+        net.stop("twin")
+        program("status --wait 60 --dir member")
+        net.commit("member", *net.payments("alice", 1))
+
+    def test_a_member_of_a_restored_private_chain_joins_again(self):
+        program, net = self.program, self.network({"f": 1, "reader": 0})
+        net.commit("f", *net.payments("alice", 1))
+        program(f"tx member add {net.keys['reader'].public_key} --yes --dir f")
+        program.reach("reader", program("tx network private --dir f")["height"])
+        net.stop("f")
+        program(f"restore f --dir f-next --key f/key --validator f={net.keys['f'].public_key} --label next")
+        program.configure("f-next", "[http]", "[http]\nrequire_token = true")
+        net.running["f-next"] = program.spawn("node --dir f-next")
+        eventually("the member is stalled", lambda: program.status("reader")["stands_still_seconds"])
+        answer = program("status --dir reader", 1)
+        self.assertEqual(kinds(answer)[0], "join_new_chain")
+        self.assertNotIn("restore", kinds(answer))
+        self.assertNotIn("does not know the token", str(answer))
+
+        net.stop("reader")
+        line = program("invite --dir f-next")["invitation"]
+        self.shell(f"LINE={line}; {answer['remedies'][0]['command']} >reader.out 2>&1")
+        net.start("reader-restored")
+        self.assertEqual(self.paid("reader-restored"), 1)
