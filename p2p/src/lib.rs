@@ -29,6 +29,7 @@
 //! - **Discovery.** Configured peers are redialled indefinitely. Every peer is asked for the addresses of other peers,
 //!   which are dialled until the target number is reached, and preferred ones beyond it. So one known address is enough to find the whole network.
 //!   A peer that has moved is dialled at its new address, and a host with a new key under that key.
+//!   A peer with only private addresses is also passed on with the IP address of its connection.
 //! - **Admission.** [`Network::admit`] closes the network to all but some keys. Others are neither
 //!   accepted nor dialled, and get no address.
 //! - **Shaping.** [`Network::shape`] cuts, delays and rate-limits links, for testnets.
@@ -66,12 +67,14 @@ mod frames;
 mod gossip;
 mod handle;
 mod handshake_limiter;
+mod host;
 mod incoming_limiter;
 mod layer;
 mod messages;
 mod metrics;
 mod origin;
 mod peer;
+mod probe;
 mod request_memory;
 mod secure_stream;
 mod shaping;
@@ -92,6 +95,7 @@ pub use faults::Fault;
 pub use frames::{REQUEST_BYTES_MAX, RESPONSE_BYTES_MAX};
 pub use gossip::{Channel, Gossip, GossipId, GossipPermit, PublishOutcome, Verdict};
 pub use handle::{Network, Publication};
+pub use host::{HostAddresses, IpVersion};
 pub use libp2p::Multiaddr;
 pub use messages::{
     APPROVALS_SENT_MAX, BLOCKS_ASKED_MAX, BODIES_ASKED_MAX, BODIES_BYTES_MAX,
@@ -100,6 +104,7 @@ pub use messages::{
 };
 pub use metrics::Metrics;
 pub use peer::{Peer, PeerInfo, can_advertise, ip, with_ip, without_identity};
+pub use probe::node_at;
 pub use secure_stream::SecureStream;
 pub use shaping::{LinkCut, LinkShape, ShapingRules};
 pub use versions::{

@@ -123,7 +123,7 @@ class Joining(unittest.TestCase):
         file.write_text(file.read_text().replace("[http]", "[http]\nrequire_token = true"))
         bern.start()
         self.await_nodes(paris, NAMES[:3])
-        self.assertIn("require_token", paris.ask("tintype status")["others"][0]["why"])
+        eventually("its record arrives", lambda: "require_token" in paris.ask("tintype status")["others"][0]["why"])
         bern.stop()
         file.write_text(file.read_text().replace("[http]", "[http]\nadmit_members = true"))
         bern.start()

@@ -12,6 +12,7 @@ use clap::{
 use node::{
     Multiaddr,
     config::{Config, ConfigError, LogFormat},
+    directory::{HostAddresses, IpVersion},
 };
 use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr},
@@ -19,11 +20,12 @@ use std::{
 };
 
 const DEFAULT_LISTEN: &str = "/ip4/0.0.0.0/tcp/26000";
+const DEFAULT_LISTEN_IPV6: &str = "/ip6/::/tcp/26000";
 const DEFAULT_HTTP: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 26001);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub struct SettingsArgs {
-    /// Address to listen on for peers: IP:PORT or a multiaddress (repeatable) [default: 0.0.0.0:26000]
+    /// Address to listen on for peers: IP:PORT or a multiaddress (repeatable) [default: 0.0.0.0:26000, and the same port on IPv6 where that is needed]
     #[arg(long, value_name = "ADDRESS", value_parser = parse_listen)]
     listen: Vec<String>,
     /// Peer to connect to: HOST:PORT or a multiaddress. The node itself may be among them (repeatable)
@@ -68,6 +70,15 @@ impl SettingsArgs {
             }
     }
 
+    /// IPv6 is not always opened, because a firewall or NAT may shield only IPv4.
+    fn needs_ipv6(&self) -> bool {
+        let given = self.peer.iter().chain(&self.advertise);
+        let versions = given.filter_map(|text| IpVersion::of(&text.parse().ok()?));
+        versions
+            .chain(HostAddresses::read().only_version())
+            .any(|version| version == IpVersion::V6)
+    }
+
     /// `config` with the given options. A list that is given replaces the whole list.
     ///
     /// # Errors
@@ -83,6 +94,9 @@ impl SettingsArgs {
             if !given.is_empty() {
                 setting.clone_from(given);
             }
+        }
+        if self.listen.is_empty() && config.p2p.listen == [DEFAULT_LISTEN] && self.needs_ipv6() {
+            config.p2p.listen.push(DEFAULT_LISTEN_IPV6.into());
         }
         config.http.address = self.http.unwrap_or(config.http.address);
         config.log_format = self.log_format.unwrap_or(config.log_format);
@@ -190,7 +204,7 @@ mod tests {
             "/ip4/192.0.2.7/tcp/1 /ip6/2001:db8::7/tcp/2 /dns/rome.example/tcp/3 /dns4/a/tcp/4";
         assert_eq!(first.p2p.peers.join(" "), peers);
         assert_eq!(first.p2p.advertise, ["/dns/paris.example/tcp/5"]);
-        assert_eq!(first.p2p.listen, [DEFAULT_LISTEN]);
+        assert_eq!(first.p2p.listen, [DEFAULT_LISTEN, DEFAULT_LISTEN_IPV6]);
         assert_eq!(first.ledger.keep_bytes, Some(2 << 30));
         assert_eq!(first.log_format, LogFormat::Json);
         let mut expected = first.clone();

@@ -9,10 +9,16 @@
 //! that claim one name both lose it. No record from another host leads to this host's loopback or
 //! to a link-local address.
 
+mod contact;
+mod ip_versions;
+pub(crate) mod mesh;
 mod record;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use contact::{FolderStamp, Isolation, LastContact};
+pub use ip_versions::ip_version_mismatch;
+pub use p2p::{HostAddresses, IpVersion};
 pub use record::{NodeRecord, SignedRecord, StoredRecord};
 
 use crate::config::{NodeDir, is_name, read_bytes};
@@ -37,6 +43,8 @@ pub struct SavedDirectory {
     pub node_key: PublicKey,
     pub nodes: Vec<ListedNode>,
     pub records: Vec<StoredRecord>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) last_contact: Option<LastContact>,
 }
 
 impl SavedDirectory {
@@ -97,16 +105,25 @@ pub fn with_key(name: &str, key: &PublicKey) -> String {
     format!("{name}+{key:.16}")
 }
 
-/// Those of a node's own multiaddresses that it should tell others. Loopback is the last resort.
-pub fn dialable(addresses: &[String]) -> Vec<String> {
-    let parsed = addresses
+/// The multiaddresses that a node on this host should tell others, the best first: the `advertised`
+/// ones, or without any, some of those on which it is `listening`. Loopback is the last resort.
+pub fn dialable(advertised: &[String], listening: &[String]) -> Vec<String> {
+    let given = if advertised.is_empty() {
+        listening
+    } else {
+        advertised
+    };
+    let parsed = given
         .iter()
         .flat_map(|text| text.parse())
         .map(p2p::without_identity);
     let is_loopback = |one: &p2p::Multiaddr| p2p::ip(one).is_some_and(|ip| ip.is_loopback());
     let (loopback, others): (Vec<_>, Vec<_>) =
         parsed.filter(p2p::can_advertise).partition(is_loopback);
-    let best = if others.is_empty() { loopback } else { others };
+    let mut best = if others.is_empty() { loopback } else { others };
+    if advertised.is_empty() && best.len() > 1 {
+        best = HostAddresses::read().best_first(best);
+    }
     best.iter()
         .take(p2p::ADDRESSES_MAX)
         .map(ToString::to_string)

@@ -195,5 +195,28 @@ pub(crate) fn can_know(source: &Multiaddr, address: &Multiaddr) -> bool {
     scope(address) <= scope(source)
 }
 
+/// The best guess at where a peer accepts connections, if it is connected from `remote` and says
+/// that it listens on `announced`: the remote IP address, with the announced port. That is right
+/// behind a published port. A peer that knows a public address of its own needs no guess.
+pub(crate) fn observed_address(remote: &Multiaddr, announced: &[Multiaddr]) -> Option<Multiaddr> {
+    let seen = ip(remote).filter(|_| scope(remote) != Scope::Machine)?;
+    let is_same_version =
+        |one: &&Multiaddr| ip(one).is_some_and(|ip| ip.is_ipv4() == seen.is_ipv4());
+    let mut usable = announced
+        .iter()
+        .filter(|one| is_dialable(one))
+        .filter(is_same_version);
+    if let Some(listed) = usable.clone().find(|one| ip(one) == Some(seen)) {
+        return Some(listed.clone());
+    }
+    if usable.clone().any(|one| scope(one) == Scope::Internet) {
+        return None;
+    }
+    with_ip(
+        usable.find(|one| scope(one) == Scope::PrivateNetwork)?,
+        seen,
+    )
+}
+
 #[cfg(test)]
 mod tests;

@@ -76,3 +76,20 @@ fn strangers_cannot_know_what_is_in_a_private_network() {
         }
     }
 }
+
+#[test]
+fn only_a_peer_without_a_public_address_is_guessed_to_be_behind_nat() {
+    let at = |ip: &str, port: u16| Multiaddr::from_str(&format!("/ip4/{ip}/tcp/{port}")).unwrap();
+    for (remote, announced, is_observed) in [
+        ("192.0.2.1", "127.0.0.1 172.17.0.2", true),
+        ("192.0.2.1", "172.17.0.1 192.0.2.1", true),
+        ("192.0.2.1", "172.17.0.2 192.0.2.9", false),
+        ("192.0.2.1", "127.0.0.1", false),
+        ("192.0.2.1", "", false),
+        ("127.0.0.1", "172.17.0.2", false),
+    ] {
+        let announced = Vec::from_iter(announced.split_whitespace().map(|ip| at(ip, 7)));
+        let found = observed_address(&at(remote, 50_000), &announced);
+        assert_eq!(found, is_observed.then(|| at(remote, 7)), "{announced:?}");
+    }
+}

@@ -10,8 +10,11 @@ use super::{
     attempts::{Purpose, Resolved, Schedule, random},
 };
 use crate::{
-    address_book::Backoff, config::Config, dns, handshake_limiter::ReservedFor,
-    peer::split_identity,
+    address_book::Backoff,
+    config::Config,
+    dns,
+    handshake_limiter::ReservedFor,
+    peer::{ip, split_identity},
 };
 use libp2p::{
     Multiaddr, PeerId,
@@ -23,6 +26,9 @@ use std::{
     net::SocketAddr,
     time::Instant,
 };
+
+/// After this many failed dials, a peer is also dialled at the addresses that others know.
+const MOVED_AFTER_ATTEMPTS: u32 = 2;
 
 /// An address to stay connected to.
 struct Target {
@@ -39,6 +45,14 @@ struct Target {
 impl Target {
     fn peers(&self) -> impl Iterator<Item = PeerId> {
         self.named.into_iter().chain(self.answered)
+    }
+
+    /// False during a dial, which a second one would disturb. Also false on loopback, where the copy
+    /// of a testnet would find the original.
+    fn may_have_moved(&self) -> bool {
+        self.schedule.attempts >= MOVED_AFTER_ATTEMPTS
+            && self.schedule.next_try.is_some()
+            && !ip(&self.address).is_some_and(|ip| ip.is_loopback())
     }
 
     /// Records who answered, and warns once of each key that is not the configured one.
@@ -122,7 +136,7 @@ impl Configured {
 
     /// Whether the peer is expected at a configured address, and so is dialled from here.
     pub(super) fn dials(&self, peer: &PeerId) -> bool {
-        let mut targets = self.targets.values();
+        let mut targets = self.targets.values().filter(|one| !one.may_have_moved());
         targets.any(|target| target.answered.or(target.named) == Some(*peer))
     }
 
@@ -158,6 +172,7 @@ impl Configured {
 impl Task {
     /// Looks up the lists and the unconnected targets that are due.
     pub(super) fn resolve_configured(&mut self, now: Instant) {
+        let mut dialled: HashSet<PeerId> = self.dialing.discovered_dials().collect();
         let (configured, lookups) = (&mut self.dialing.configured, &self.dialing.lookups);
         for (index, list) in configured.lists.iter_mut().enumerate() {
             if list.schedule.begin(now) {
@@ -169,7 +184,7 @@ impl Task {
         }
         let targets = &mut configured.targets;
         let busy = targets.values().filter(|t| t.schedule.next_try.is_none());
-        let mut dialled: HashSet<PeerId> = busy.flat_map(Target::peers).collect();
+        dialled.extend(busy.flat_map(Target::peers));
         for (&number, target) in targets.iter_mut() {
             // A peer may be configured with several addresses. A second connection would look as if
             // the peer had lost the first.

@@ -9,11 +9,12 @@ use crate::{
     address_book::{AddressBook, Backoff},
     config::Config,
     handshake_limiter::ReservedFor,
-    peer::{Peer, can_know, is_dialable, split_identity},
+    peer::{Peer, can_know, is_dialable, observed_address, split_identity},
 };
 use libp2p::{
     Multiaddr, PeerId,
     futures::{StreamExt, future::BoxFuture, stream::FuturesUnordered},
+    identify,
     swarm::{ConnectionId, DialError, dial_opts::DialOpts},
 };
 use std::{
@@ -73,6 +74,14 @@ impl Dialing {
         self.preferred.contains(peer) || self.is_configured(peer)
     }
 
+    /// The peers that are being dialled at addresses of the book.
+    pub(super) fn discovered_dials(&self) -> impl Iterator<Item = PeerId> {
+        self.dials.values().filter_map(|purpose| match purpose {
+            Purpose::Discovered(peer) => Some(*peer),
+            Purpose::Configured(_) => None,
+        })
+    }
+
     pub(super) fn forget(&mut self, peer: &PeerId) {
         self.book.remove(peer);
     }
@@ -88,8 +97,7 @@ impl Task {
     /// Dials all peers whose next attempt is due.
     pub(super) fn dial_due(&mut self, now: Instant) {
         self.resolve_configured(now);
-        let discovered = |purpose: &&Purpose| matches!(purpose, Purpose::Discovered(_));
-        let dialling = self.dialing.dials.values().filter(discovered).count();
+        let dialling = self.dialing.discovered_dials().count();
         // Peers that have dialled this node do not count. Otherwise an attacker could be the only peers that it knows.
         let connected = self.connections.dialled() + dialling;
         let missing = self.limits.peers_target.saturating_sub(connected);
@@ -140,6 +148,18 @@ impl Task {
         }
     }
 
+    /// Puts the address at which a peer is seen before those that it announces. Only the first few
+    /// are kept, and a host may have many that nobody else reaches.
+    pub(super) fn add_observed_address(&self, event: &mut identify::Event) {
+        if let identify::Event::Received { peer_id, info, .. } = event
+            && let Some(remote) = self.connections.address(peer_id)
+            && let Some(observed) = observed_address(remote, &info.listen_addrs)
+        {
+            info.listen_addrs.retain(|other| *other != observed);
+            info.listen_addrs.insert(0, observed);
+        }
+    }
+
     /// Processes an address that `source` has announced, either for another peer or for itself. `from` is the remote
     /// address of `source`.
     pub(super) fn on_address_hint(
@@ -151,7 +171,10 @@ impl Task {
     ) {
         let is_new = peer != self.local && !self.connections.contains(&peer);
         let is_wanted = self.dialing.discovers && self.shared.admission.admits(&peer);
-        if is_new && is_wanted && is_dialable(&address) && can_know(from, &address) {
+        // Containers on different hosts have the same address. This node would answer first, and
+        // so end the dials of the peer's other addresses.
+        let is_own = self.swarm.listeners().any(|own| *own == address);
+        if is_new && is_wanted && !is_own && is_dialable(&address) && can_know(from, &address) {
             let now = Instant::now();
             self.dialing.book.add_hint(source, peer, address, now);
         }
@@ -189,9 +212,9 @@ impl Task {
             if self.dialing.preferred.contains(&peer) && !self.connections.contains(&peer) {
                 let handshakes = &self.swarm.behaviour().incoming.handshakes;
                 handshakes.reserve(ReservedFor::Preferred(peer), &addresses);
-                for address in addresses {
-                    self.on_address_hint(peer, &address, peer, address.clone());
-                }
+            }
+            for address in addresses {
+                self.on_address_hint(peer, &address, peer, address.clone());
             }
         }
     }

@@ -69,7 +69,7 @@ fn block_to_trust(client: &Client, status: &api::Status) -> Result<(LightBlock, 
     })
 }
 
-/// This node at all its addresses, since it cannot know which one others reach. Then the validators
+/// This node at its best addresses, since it cannot know which one others reach. Then the validators
 /// that it is connected to.
 fn peers(
     context: &Context,
@@ -87,9 +87,9 @@ fn peers(
     let config = member.map(|member| member.dir.config()).transpose()?;
     let advertised = config
         .map(|config| config.p2p.advertise)
-        .filter(|all| !all.is_empty());
-    let addresses = advertised.as_ref().unwrap_or(&own.status.p2p);
-    let own_peer = (own.node_key(), node::directory::dialable(addresses));
+        .unwrap_or_default();
+    let addresses = node::directory::dialable(&advertised, &own.status.p2p);
+    let own_peer = (own.node_key(), addresses);
     let others = listed.nodes.into_iter();
     let others = others.filter(|node| {
         node.validator.is_some() && node.connected && node.node_key != own.node_key()

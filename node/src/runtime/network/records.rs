@@ -32,11 +32,15 @@ pub async fn exchange(services: &Arc<Services>) -> Infallible {
     let (mut listed, mut repeat_at, mut turn) = (Arc::default(), Instant::now(), 0_usize);
     let (directory, mut asking) = (&services.directory, FuturesUnordered::new());
     let mut awaited = BTreeSet::new();
+    directory.check_isolation(services.network.local()).await;
     loop {
         let shared = Arc::clone(services);
-        let nodes = tasks::spawn_blocking(move || save(&shared))
-            .await
-            .unwrap_or_default();
+        let nodes = tasks::spawn_blocking(move || {
+            shared.check_links();
+            save(&shared)
+        })
+        .await
+        .unwrap_or_default();
         let keys = Arc::new(keys_of(&nodes));
         let has_changed = std::mem::replace(&mut listed, keys) != listed;
         let mut peers = services.network.peers();
@@ -45,7 +49,7 @@ pub async fn exchange(services: &Arc<Services>) -> Infallible {
         let repeats = repeat_at <= Instant::now();
         if repeats || has_changed {
             (repeat_at, turn) = (Instant::now() + REPEAT_EVERY, turn.wrapping_add(1));
-            introduce_validators(services, &nodes);
+            introduce_known(services, &nodes);
         }
         let repeated = peers
             .get(turn % peers.len().max(1))
@@ -79,6 +83,7 @@ fn keys_of(nodes: &[ListedNode]) -> BTreeSet<PublicKey> {
 
 fn save(services: &Services) -> Vec<ListedNode> {
     let (directory, nodes) = (&services.directory, services.nodes().nodes);
+    directory.note_contact(&services.network);
     // Until it has a state and a peer, a node knows neither the members nor the signers' nodes.
     if services.heads.count() > 0 && !services.membership.is_outdated() {
         directory.retain(&keys_of(&nodes));
@@ -89,14 +94,16 @@ fn save(services: &Services) -> Vec<ListedNode> {
     nodes
 }
 
-fn introduce_validators(services: &Services, nodes: &[ListedNode]) {
-    // Operators cut a copy of a node off by emptying its list of peers.
-    if !services.directory.has_configured_peers() && services.network.peers().is_empty() {
+fn introduce_known(services: &Services, nodes: &[ListedNode]) {
+    if services.directory.is_isolated() {
         return;
     }
+    // The members may know only this node, and only its old address.
+    let dials_members =
+        !services.directory.has_configured_peers() && services.network.peers().is_empty();
     let known = nodes
         .iter()
-        .filter(|node| node.validator.is_some() && !node.p2p.is_empty());
+        .filter(|node| (node.validator.is_some() || dials_members) && !node.p2p.is_empty());
     let introduced = known.filter_map(|node| {
         let addresses = node.p2p.iter().flat_map(|text| text.parse()).collect();
         Some((Peer::from_public_key(&node.node_key)?, addresses))

@@ -3,13 +3,16 @@
 use super::identity::Identity;
 use crate::{
     config::{Config, NodeDir},
-    directory::{NodeRecord, SavedDirectory, SignedRecord, StoredRecord, describe, dialable},
-    runtime::{lock, threads::clock},
+    directory::{
+        FolderStamp, Isolation, LastContact, NodeRecord, SavedDirectory, SignedRecord,
+        StoredRecord, describe, dialable,
+    },
+    runtime::{lock, monitoring::absence::SpareOverLinks, threads::clock},
 };
 use api_types::ListedNode;
 use ledger::{
     codec,
-    hash::ChainId,
+    hash::{Address, ChainId},
     keys::{PublicKey, SecretKey},
     store::StoreError,
     units::TimestampMs,
@@ -19,8 +22,20 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     net::{Ipv4Addr, SocketAddr},
     sync::{Mutex, OnceLock},
+    time::Instant,
 };
 use tokio::sync::Notify;
+
+/// Addresses that the advice for an isolated node lists.
+const PEERS_ADVISED_MAX: usize = 3;
+
+/// What the last check of the links between the validators has found.
+#[derive(Default)]
+pub(super) struct MissingLinks {
+    pub since: BTreeMap<[Address; 2], Instant>,
+    pub notice: Option<String>,
+    pub spare: Option<SpareOverLinks>,
+}
 
 pub struct Directory {
     dir: NodeDir,
@@ -30,6 +45,11 @@ pub struct Directory {
     /// Where the API listens. The configuration may have port 0.
     pub http: OnceLock<SocketAddr>,
     records: Mutex<BTreeMap<PublicKey, StoredRecord>>,
+    folder: Option<FolderStamp>,
+    last_contact: Mutex<Option<LastContact>>,
+    /// Set while this node must not dial the nodes that it knows.
+    isolation: Mutex<Option<Isolation>>,
+    pub(super) missing_links: Mutex<MissingLinks>,
     /// What the file has.
     saved: Mutex<Option<SavedDirectory>>,
     /// The peers that have sent their records since they connected.
@@ -41,6 +61,7 @@ pub struct Directory {
 impl Directory {
     pub fn open(dir: &NodeDir, config: &Config, key: &SecretKey, id: &Identity) -> Self {
         let saved = SavedDirectory::read(dir).filter(|_| config.p2p.discovery);
+        let last_contact = saved.as_ref().and_then(|one| one.last_contact.clone());
         // A changed record would get this node blocked by its peers.
         let is_intact = |stored: &StoredRecord| {
             let decoded = SignedRecord::decode(&codec::encode(&stored.signed));
@@ -57,6 +78,10 @@ impl Directory {
             chain: id.chain_id,
             http: OnceLock::new(),
             records: Mutex::new(records.map(|one| (one.signed.record.key, one)).collect()),
+            folder: FolderStamp::of(dir),
+            last_contact: Mutex::new(last_contact),
+            isolation: Mutex::default(),
+            missing_links: Mutex::default(),
             saved: Mutex::default(),
             asked: Mutex::default(),
             is_due: Notify::new(),
@@ -71,6 +96,63 @@ impl Directory {
         !self.config.p2p.peers.is_empty()
     }
 
+    pub(super) const fn config(&self) -> &Config {
+        &self.config
+    }
+
+    /// Decides at the start whether this node may dial the nodes that it knows.
+    pub async fn check_isolation(&self, own: Peer) {
+        if self.has_configured_peers() {
+            return;
+        }
+        let last_contact = lock(&self.last_contact).clone();
+        let isolation = match last_contact {
+            Some(last) => last.isolation(&self.dir, own).await,
+            None => Some(Isolation::MayBeCopy),
+        };
+        if matches!(isolation, Some(Isolation::OriginalRuns(_))) {
+            // At the clone's next start, the original may be down for a moment.
+            *lock(&self.last_contact) = None;
+        }
+        *lock(&self.isolation) = isolation;
+    }
+
+    pub fn is_isolated(&self) -> bool {
+        lock(&self.isolation).is_some()
+    }
+
+    /// The cause and its fix, if this node knows addresses that it does not dial.
+    pub(super) fn why_isolated(&self) -> Option<String> {
+        let isolation = lock(&self.isolation).clone()?;
+        let saved = lock(&self.saved);
+        let others = saved
+            .as_ref()?
+            .nodes
+            .iter()
+            .filter(|node| node.node_key != self.key.public_key());
+        let known = others.filter_map(|node| node.p2p.first());
+        let known = Vec::from_iter(known.take(PEERS_ADVISED_MAX));
+        (!known.is_empty()).then(|| {
+            format!(
+                "it dials nobody, because {isolation}. If no other node will run with its key, \
+                 set `peers = {known:?}` in tintype.toml, and restart it"
+            )
+        })
+    }
+
+    /// Ends the isolation, and remembers how this node runs, if it has a peer.
+    pub fn note_contact(&self, network: &Network) {
+        if network.peers().is_empty() {
+            return;
+        }
+        *lock(&self.isolation) = None;
+        *lock(&self.last_contact) = Some(LastContact {
+            folder: self.folder,
+            had_configured_peers: self.has_configured_peers(),
+            listened_at: dialable(&[], &listening(network)),
+        });
+    }
+
     /// The peer may have started again, with other addresses.
     pub fn on_connected(&self, peer: Peer) {
         lock(&self.asked).remove(&peer);
@@ -79,13 +161,8 @@ impl Directory {
 
     /// Without discovery, it has only the name.
     fn own_record(&self, network: &Network, time: TimestampMs) -> NodeRecord {
-        let listening = Vec::from_iter(network.listening().iter().map(ToString::to_string));
         let advertised = &self.config.p2p.advertise;
-        let mut p2p = dialable(if advertised.is_empty() {
-            &listening
-        } else {
-            advertised
-        });
+        let mut p2p = dialable(advertised, &listening(network));
         p2p.retain(|_| self.discovers());
         let bound = self.http.get().map(|address| format!("http://{address}"));
         let http = self.config.http.advertise.clone().or(bound);
@@ -170,6 +247,7 @@ impl Directory {
             node_key: self.key.public_key(),
             nodes,
             records: lock(&self.records).values().cloned().collect(),
+            last_contact: lock(&self.last_contact).clone(),
         };
         let mut saved = lock(&self.saved);
         if saved.as_ref() != Some(&new) || !self.dir.nodes_file().exists() {
@@ -178,4 +256,12 @@ impl Directory {
         }
         Ok(())
     }
+}
+
+fn listening(network: &Network) -> Vec<String> {
+    network
+        .listening()
+        .iter()
+        .map(ToString::to_string)
+        .collect()
 }

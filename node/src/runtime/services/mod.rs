@@ -9,6 +9,7 @@ pub mod identity;
 pub mod membership;
 pub mod peer_branches;
 pub mod peer_heads;
+mod reachability;
 pub mod relay;
 pub mod replica_handle;
 pub mod spaces;
@@ -41,7 +42,7 @@ use peer_heads::PeerHeads;
 use relay::Relay;
 use replica_handle::ReplicaHandle;
 use spaces::Spaces;
-use std::sync::Arc;
+use std::sync::{Arc, atomic::AtomicBool};
 use sync_status::SyncStatus;
 use tokio::sync::broadcast;
 
@@ -57,6 +58,8 @@ pub struct Services {
     pub spaces: Option<Spaces>,
     /// Whether this node fetches the blocks from before its history.
     pub backfills: bool,
+    /// Whether the backfill has reached the first block, or the limit of `[ledger]`.
+    pub has_backfilled: AtomicBool,
     pub events: broadcast::Sender<Event>,
     pub replica: ReplicaHandle,
 
