@@ -69,7 +69,9 @@ pub fn main() -> ExitCode {
         .and_then(|()| context.out.check_written_after_work());
     match result.map_err(Failure::or_disk_full) {
         Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => {
+        Err(mut failure) => {
+            let names = names::Names::of_chain(&context);
+            failure.message = names.show_failure(Some(&failure.code), &failure.message);
             if !log::json::log_failure(&failure) || context.out.is_json() {
                 context.out.failure(&failure);
             }

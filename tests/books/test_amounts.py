@@ -33,6 +33,11 @@ class WithoutUnit(Lists):
             ]
         )
 
+    def test_a_comma_that_may_group_digits_gets_a_warning(self):
+        summary = self.pay("to,amount,memo\nbob,12,50\nbob,1,500")["summary"]
+        self.assertEqual(summary["total"], 13)
+        self.assertIn("line 3: 1,500 is ambiguous", summary["warnings"][0])
+
     def test_the_summary_names_each_ignored_column(self):
         rows = (
             '{"from": "alice", "to": "bob", "amount": 1, "dept": 1}\n{"to": "bob", "amount": 1, "Note": 2, "memo": "m"}'

@@ -7,9 +7,10 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from model import note, text_of
-from orders import Verdict
+from orders import RowList, Verdict
 from promises import Promise, expect
 from sending import a_payment, an_operation, can_govern, can_send, govern, somebody
+from sheets import write_sheet
 from users import CommandLine, Library, User, order_for
 from world import PATIENT_SECONDS, PEOPLE, World, step
 
@@ -110,6 +111,32 @@ def repeat_invoice(world: World) -> None:
     if world.random.random() < 0.3:
         invoice = new_invoice(world, payer_of(world, invoice), reference_of(invoice)[1])
     send(world, invoice)
+
+
+@step(2, has_references)
+def pay_invoices_in_list(world: World) -> None:
+    """One is paid alone before the list, and `repeat_invoice` sends them after it."""
+    payer = somebody(world)
+    stem = world.new_folder("invoices")
+    invoices = []
+    rows: list[dict[str, object]] = []
+    for number in range(3):
+        payment = Transfer(world.address(somebody(world)), world.random.randrange(100))
+        rows.append({"to": payment.to, "amount": payment.amount, "invoice": f"{stem.name}/{number}"})
+        invoices.append(world.draft(payer, [payment, note("reference", f"{stem.name}/{number}")]))
+    world.orders.invoices += invoices
+    world.orders.labels.append(RowList(world.address(payer), stem.name, ()))
+    send(world, world.random.choice(invoices))
+    options = ["--label", stem.name, "--reference-column", "invoice", "--key", world.key_files[payer], "--yes"]
+    options += ["--timeout", PATIENT_SECONDS if world.has_quorum() else 1]
+    answer = world.command_line().run("tx", "pay", write_sheet(stem, rows, world.random), *options)
+    world.note(f"{payer} pays {stem.name} as a list: {answer.get('error', 'done')!s:.200}")
+    world.chain.advance()
+    for row in answer.get("results", ()):
+        first = world.chain.state.references.get(reference_of(invoices[row["row"] - 1]))
+        is_done = row["status"] in ("done", "already_done")
+        is_true = (row["id"], row["height"]) == first if is_done else row["code"] != "reference_used"
+        expect(is_true, Promise.REFERENCE, f"the chain has {first}, but a list says {row}")
 
 
 @step(2, lambda world: can_govern(world) and has_references(world) and not world.chain.state.approved.has_unit)

@@ -73,7 +73,8 @@ def words_for(world: World, wanted: RowList) -> list[object]:
     else:
         payments = [cells_of(row, wanted) for row in wanted.rows if isinstance(row, Transfer)]
         file = write_sheet(stem, payments, random)
-        words = ["pay", file]
+        # The memo 007 after a whole amount looks like its last three digits.
+        words = ["pay", file] if wanted.is_in_unit else ["pay", file, "--trust-columns"]
     if random.random() < 0.5 or not all(map(is_payable, wanted.rows)):
         words.append("--force")
     sender = next(name for name in PEOPLE if world.address(name) == wanted.sender)

@@ -103,6 +103,8 @@ class Orders:
         # What was sent on a branch that `testnet load` has abandoned.
         self.abandoned: list[Order] = []
         self.lists: list[RowList] = []
+        # The lists whose rows are among the invoices. They own only the claims of their labels.
+        self.labels: list[RowList] = []
         # What users have sent under a reference, however often.
         self.invoices: list[Transaction] = []
 
@@ -152,7 +154,8 @@ class Orders:
             # `testnet add` opens the account of its node.
             if id in owners or operations == (Transfer(sender, 0),) or any(map(is_approval, operations)):
                 continue
-            if any(one.owns(found.transaction) for one in self.lists) or content in map(content_of, self.invoices):
+            is_of_list = any(one.owns(found.transaction) for one in self.lists + self.labels)
+            if is_of_list or content in map(content_of, self.invoices):
                 continue
             undecided[content] -= 1
             if undecided[content] < 0:

@@ -16,7 +16,7 @@ impl<'a, W: Write> CsvWriter<'a, W> {
     /// Writes the header. Each column is the name of a field.
     pub fn new(to: W, columns: &'a [&'a str]) -> io::Result<Self> {
         let mut csv = csv::Writer::from_writer(to);
-        csv.write_record(columns)?;
+        csv.write_record(columns).map_err(io_error)?;
         Ok(Self { csv, columns })
     }
 
@@ -28,11 +28,19 @@ impl<'a, W: Write> CsvWriter<'a, W> {
             .columns
             .iter()
             .map(|name| cell(name, fields.get(name).map_or("null", |json| json.get())));
-        Ok(self.csv.write_record(cells)?)
+        self.csv.write_record(cells).map_err(io_error)
     }
 
     pub fn finish(mut self) -> io::Result<()> {
         self.csv.flush()
+    }
+}
+
+/// The crate's own conversion hides the kind, by which callers recognise a closed pipe.
+fn io_error(error: csv::Error) -> io::Error {
+    match error.kind() {
+        csv::ErrorKind::Io(cause) => io::Error::new(cause.kind(), error),
+        _ => error.into(),
     }
 }
 

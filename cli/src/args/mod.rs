@@ -1,6 +1,7 @@
 //! The command line: the global options. The commands and their options are in `commands`.
 
 mod groups;
+mod hyphens;
 mod numbers;
 mod suggestions;
 
@@ -115,7 +116,7 @@ impl Cli {
         let command = groups::with_grouped_commands(Self::command());
         let mut command =
             numbers::with_grouped_digits(command).mut_arg("node", |arg| arg.value_parser(collect));
-        let words: Vec<OsString> = words.into_iter().map(Into::into).collect();
+        let words = hyphens::attach_texts(words.into_iter().map(Into::into), &command);
         let matches = command
             .try_get_matches_from_mut(&words)
             .map_err(|error| suggestions::with_nested_commands(error, &command))?;

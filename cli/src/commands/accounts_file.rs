@@ -62,7 +62,7 @@ pub(super) fn read(
         });
         Ok(())
     })?;
-    if let Some(doubt) = amounts.doubt()? {
+    for doubt in amounts.warnings()? {
         context.out.note(&format!("warning: {}", visible(&doubt)));
     }
     Ok((accounts, has_hex))

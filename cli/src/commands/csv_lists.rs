@@ -41,6 +41,21 @@ impl Command {
                 _ => return None,
             },
             Self::Tx(tx) if !tx.dry_run => match tx.command {
+                TxCommand::Pay(ref pay) if pay.reference_column.is_some() => (
+                    "results",
+                    &[
+                        "row",
+                        "to",
+                        "amount",
+                        "status",
+                        "id",
+                        "height",
+                        "code",
+                        "message",
+                        "memo",
+                        "reference",
+                    ],
+                ),
                 TxCommand::Pay(_) => (
                     "results",
                     &[

@@ -63,6 +63,8 @@ pub enum KeysCommand {
         file: PathBuf,
     },
     /// Print the secret seed of a key, or write it to a file that only you can read
+    ///
+    /// A key that has replaced another one is exported with its account.
     Export {
         /// Name of the key
         name: String,
@@ -281,6 +283,26 @@ fn import(names: &Names, file: &Path) -> Result<(SecretKey, Zeroizing<String>)> 
     }
 }
 
+/// Like [`text_of`], with the account of a key that has replaced another. An export travels
+/// without the link beside it, and the seed alone stands for another account.
+fn exported_text(
+    name: &str,
+    key: &SecretKey,
+    passphrase: Option<Zeroizing<String>>,
+) -> Result<Zeroizing<String>> {
+    let is_protected = passphrase.is_some();
+    let text = text_of(key, passphrase)?;
+    let Some(account) = key.signs_for() else {
+        return Ok(text);
+    };
+    if is_protected {
+        return Ok(Zeroizing::new(KeyFile::text_with_account(&text, &account)));
+    }
+    let mut document = json!(KeyInfo::of(name, key));
+    document["seed"] = json!(*text);
+    Ok(Zeroizing::new(document.to_string()))
+}
+
 fn export(context: &Context, names: &Names, name: &str, file: Option<&Path>) -> Result {
     let key = names.secret(name)?;
     let mut document = json!(KeyInfo::of(name, &key));
@@ -289,7 +311,11 @@ fn export(context: &Context, names: &Names, name: &str, file: Option<&Path>) -> 
         let passphrase = KeyFile::read(&source)?
             .is_protected()
             .then(|| passphrase::of_key(&source).ok());
-        create_key_file(file, &key, &text_of(&key, passphrase.flatten())?)?;
+        create_key_file(
+            file,
+            &key,
+            &exported_text(name, &key, passphrase.flatten())?,
+        )?;
         let file = file.display().to_string();
         document["file"] = json!(file);
         context.out.result(&document, || {
@@ -297,8 +323,8 @@ fn export(context: &Context, names: &Names, name: &str, file: Option<&Path>) -> 
         });
         return Ok(());
     }
-    let seed = text_of(&key, None)?.to_string();
-    document["seed"] = json!(seed);
-    context.out.result(&document, || seed.clone());
+    document["seed"] = json!(*text_of(&key, None)?);
+    let text = exported_text(name, &key, None)?;
+    context.out.result(&document, || text.to_string());
     Ok(())
 }

@@ -46,6 +46,12 @@ impl FromStr for TypedAmount {
                 "write it like 1200.50EUR or 1,200.50EUR".to_owned()
             }
             NumberError::Point => format!("{why}. On a chain with a unit, name it: 12.50EUR"),
+            // Advice to write only digits would turn dollars into cents.
+            _ if !number.starts_with('-')
+                && number.contains(|c: char| c.is_alphabetic() || "$€£¥".contains(c)) =>
+            {
+                format!("{why}. On a chain with a unit, its letters follow the number: 12.50EUR")
+            }
             why => why.to_string(),
         })?;
         Ok(Self {

@@ -6,6 +6,8 @@
 pub mod amounts;
 pub mod inherited;
 pub mod passphrase;
+mod programs;
+mod shortfalls;
 pub mod typed;
 
 use crate::{
@@ -260,11 +262,11 @@ impl Names {
         })
     }
 
-    /// Resolves a name, an address or a prefix of one.
+    /// Resolves a name, an address or a prefix of one, without asking a node.
     ///
     /// # Errors
     /// `not_found`, `ambiguous_prefix`, `invalid_address`, or `secret_key`.
-    pub fn address(&self, text: &str) -> Result<Address> {
+    pub fn local_address(&self, text: &str) -> Result<Address> {
         match Identity::parse(text) {
             Ok(Identity::Address(bytes)) => return Ok(Address(bytes)),
             Ok(Identity::Bare(bytes)) => {

@@ -28,6 +28,7 @@ use zeroize::Zeroizing;
 
 const ENCRYPTED: &str = "ENCRYPTED PRIVATE KEY";
 const PUBLIC_KEY_LINE: &str = "Public key: ";
+const ACCOUNT_LINE: &str = "Account: ";
 const ED25519: ObjectIdentifier = ObjectIdentifier::new_unwrap("1.3.101.112");
 /// What OWASP advises for PBKDF2 with SHA-256. Scrypt of equal strength exceeds OpenSSL's limits.
 const ITERATIONS: u32 = 600_000;
@@ -87,8 +88,27 @@ impl KeyFile {
                 (Some(key.public_key()), key.signs_for())
             }
         };
-        let account = linked_account(&self.path)?.or(account);
+        let account = self.account()?.or(account);
         Ok(key.map(|key| (key, account.unwrap_or_else(|| key.address()))))
+    }
+
+    /// The account that is noted beside the file, or else in a line of a protected file.
+    fn account(&self) -> Result<Option<Address>, ConfigError> {
+        let line = self.line(ACCOUNT_LINE).filter(|_| self.is_protected());
+        // Files of other tools can have any words before the key.
+        let text = line
+            .and_then(|line| line.strip_prefix(ACCOUNT_LINE))
+            .filter(|text| text.starts_with("tt1"));
+        let listed = text
+            .map(str::parse)
+            .transpose()
+            .map_err(|_| self.malformed(KeyFormatError::Damaged))?;
+        Ok(linked_account(&self.path)?.or(listed))
+    }
+
+    /// Adds the account to the text of a protected key file.
+    pub fn text_with_account(text: &str, account: &Address) -> String {
+        format!("{ACCOUNT_LINE}{}\n{text}", account.to_bech32())
     }
 
     fn listed_key(&self) -> Option<PublicKey> {
@@ -136,7 +156,7 @@ impl KeyFile {
         if self.listed_key().is_some_and(|own| own != key.public_key()) {
             return Err(self.malformed(KeyFormatError::Damaged));
         }
-        Ok(match linked_account(&self.path)? {
+        Ok(match self.account()? {
             Some(account) => key.for_account(account),
             None => key,
         })

@@ -20,6 +20,14 @@ pub(super) fn bytes_of(operation: &Operation) -> u64 {
     codec::encode(operation).len() as u64
 }
 
+/// The bytes that signing with this key adds to the operations.
+pub(super) fn frame_bytes(key: &SecretKey) -> u64 {
+    let signs_for = key
+        .signs_for()
+        .map(|account| Meaning::SignFor { account }.operation());
+    FRAME_BYTES + signs_for.as_ref().map_or(0, bytes_of)
+}
+
 pub(super) fn row_bytes(row: &ListRow) -> u64 {
     row.operations().map(bytes_of).sum()
 }
@@ -48,14 +56,11 @@ impl Batch {
             Some(_) => bytes_wanted,
             None => bytes_wanted.min(DEVICE_MESSAGE_BYTES_MAX as u64),
         };
-        let signs_for = key
-            .signs_for()
-            .map(|account| Meaning::SignFor { account }.operation());
         let (mut count, mut batch) = (
             0,
             Self {
                 rows: 0,
-                bytes: FRAME_BYTES + signs_for.as_ref().map_or(0, bytes_of),
+                bytes: frame_bytes(key),
             },
         );
         let mut add = |batch: &mut Self, operation: &Operation, size: u64, row: RowSet| {

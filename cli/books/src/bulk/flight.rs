@@ -181,7 +181,7 @@ impl Bulk<'_> {
         }
         flight.is_draining = true;
         match (answer.status, answer.code.as_deref()) {
-            (_, Some("version_mismatch")) => {}
+            (_, Some(code)) if is_lost_race(code) => {}
             (TransactionStatusKind::Failed, Some(code))
                 if answer.height.is_some() || code == "insufficient_for_fee" =>
             {
@@ -217,6 +217,14 @@ impl Bulk<'_> {
             !is_its || answer.status != TransactionStatusKind::Failed
         });
     }
+}
+
+/// Whether another transaction has written the marker or applied the reference first.
+pub(super) fn is_lost_race(code: &str) -> bool {
+    matches!(
+        code,
+        "version_mismatch" | "already_approved" | "reference_used"
+    )
 }
 
 /// An error after which another node is asked.

@@ -34,6 +34,23 @@ pub(super) struct ListReading {
     pub sends_memos: bool,
     /// The hash of each column of memos or references. One that is added later contradicts nothing.
     pub columns: BTreeMap<String, Hash>,
+    /// Whether a row fails if its reference was applied. Release `672a7a2` paid such rows.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub checks_references: bool,
+    /// The column whose texts are sent as references.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reference_column: Option<String>,
+}
+
+/// What a list does with the references of its rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ReferenceUse {
+    Absent,
+    /// An earlier release has begun the list, so an applied reference only gives a warning.
+    Reported,
+    /// A row fails if its reference is applied.
+    Checked,
+    Sent,
 }
 
 pub struct RowList {
@@ -45,6 +62,7 @@ pub struct RowList {
     /// How many addresses are in hex, which has no checksum.
     pub(super) in_hex: u64,
     pub(super) reading: Option<ListReading>,
+    pub(super) references: ReferenceUse,
     /// The columns that have no effect.
     pub(super) ignored: Vec<String>,
     pub(super) memo_columns: Vec<String>,
@@ -55,6 +73,7 @@ pub struct RowList {
 pub(super) struct ListRow {
     pub operation: Operation,
     pub memo: Option<Operation>,
+    pub reference: Option<String>,
 }
 
 impl ListRow {
@@ -146,6 +165,7 @@ impl RowList {
                 Ok(ListRow {
                     operation,
                     memo: None,
+                    reference: None,
                 })
             },
         )
@@ -177,6 +197,7 @@ impl RowList {
             space: space.map(str::to_owned),
             in_hex: 0,
             reading: None,
+            references: ReferenceUse::Absent,
             ignored: Vec::new(),
             memo_columns: Vec::new(),
             warnings: Vec::new(),

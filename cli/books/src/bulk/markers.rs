@@ -60,11 +60,25 @@ struct ListMarker {
 }
 
 impl ListMarker {
+    fn sends_references(&self) -> bool {
+        self.reading
+            .as_ref()
+            .is_some_and(|reading| reading.reference_column.is_some())
+    }
+
     /// Fails unless `own` is the list that was begun. No advice may lead to a second payment.
     fn check(&self, own: &Self, label: &Label) -> Result {
         let used = |message: String, help| {
             Err(Error::new(ErrorKind::Refused, "label_used", message).help(help))
         };
+        if own.sends_references() && !self.sends_references() {
+            return used(
+                format!(
+                    "the label {label} belongs to a list that was begun without --reference-column"
+                ),
+                "finish that list without the option; under a new label, its rows are paid again",
+            );
+        }
         if (self.rows, self.hash) != (own.rows, own.hash) {
             let (theirs, ours) = (self.rows, own.rows);
             return used(

@@ -7,6 +7,7 @@
 //! safe to send a row again without knowing what became of the last attempt.
 //!
 //! Groups do not depend on the chain's limits. With lower limits, a group takes more transactions.
+//! A list that is sent with references needs no markers for its groups (`references`).
 //!
 //! # Cost
 //! The parsed rows are in a temporary file. Memory has 8 bytes for each row while the list is checked.
@@ -18,7 +19,9 @@ mod list;
 mod markers;
 mod payments;
 mod plan;
+mod references;
 mod send;
+mod targets;
 
 pub use list::{KnownAccounts, RowList};
 pub use markers::Label;
@@ -129,6 +132,11 @@ impl Group {
         self.failed.iter().fold(0, |all, (rows, _)| all | rows) & !self.done
     }
 
+    /// Which of its `count` rows are neither done nor have failed.
+    fn open(&self, count: usize) -> RowSet {
+        !(self.done | self.failed()) & ((1 << count) - 1)
+    }
+
     fn status(&self, row: RowSet) -> (RowStatus, Option<(TxId, Option<Height>)>) {
         let sent = self.sent.iter().filter(|(rows, ..)| rows & row != 0);
         let sent = sent
@@ -176,6 +184,9 @@ pub struct RowResult<'a> {
     pub key: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub memo: Option<&'a str>,
+    /// Only if it is sent as a reference.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub reference: Option<&'a str>,
     pub status: RowStatus,
     /// The transaction, unless no node has its block any more.
     pub id: Option<TxId>,
@@ -250,6 +261,10 @@ impl<'a> Bulk<'a> {
                 amount,
                 key,
                 memo: row.memo.as_ref().and_then(Operation::memo),
+                reference: row
+                    .reference
+                    .as_deref()
+                    .filter(|_| self.list.references == list::ReferenceUse::Sent),
                 status,
                 id: sent.map(|(id, _)| id),
                 height: sent.and_then(|(_, height)| height),
@@ -275,6 +290,18 @@ impl<'a> Bulk<'a> {
             to.write_all(&json)
         })?;
         writeln!(to, "]}}")
+    }
+
+    fn fail_row(&mut self, index: usize, code: &str, message: &str) {
+        if self.messages.len() < MESSAGES_MAX {
+            self.messages.insert(index, message.to_owned());
+        }
+        let row = 1 << (index % GROUP_ROWS);
+        let failed = &mut self.groups[index / GROUP_ROWS].failed;
+        match failed.iter_mut().find(|(_, other)| other == code) {
+            Some((rows, _)) => *rows |= row,
+            None => failed.push((row, code.to_owned())),
+        }
     }
 
     fn retrying<T>(&mut self, attempt: fn(&mut Self) -> Result<T>) -> Result<T> {

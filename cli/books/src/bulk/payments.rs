@@ -1,7 +1,7 @@
 //! Reads a list of payments as a whole: its amounts, its payer, its memos, and what it ignores.
 
-use super::list::{KnownAccounts, ListReading, ListRow, RowList};
-use crate::rows::{AmountColumn, CURRENCY_COLUMNS, Row, RowFile, is_named};
+use super::list::{KnownAccounts, ListReading, ListRow, ReferenceUse, RowList};
+use crate::rows::{AmountColumn, CURRENCY_COLUMNS, Row, RowFile, RowPlace, is_named};
 use client::Result;
 use ledger::{
     codec,
@@ -19,9 +19,13 @@ const PAYER_COLUMNS: [&str; 3] = ["from", "payer", "sender"];
 const MEMO_COLUMNS: [&str; 2] = ["memo", "reference"];
 /// Each object in JSON can bring new columns.
 const COLUMNS_MAX: usize = 1_000;
+/// Each row with a reference takes about 100 bytes of memory, and 300 bytes of the state.
+const REFERENCES_MAX: usize = 1_000_000;
+/// Each name of a program takes a request, and gets a warning.
+const PROGRAMS_MAX: usize = 1_000;
 
 const ONLY_A_MEMO: &str = "the column `reference` serves only as a memo: the label keeps these rows from being paid twice, \
-    but --reference and `tintype query reference` do not know them";
+    but --reference and `tintype query reference` do not know them; to change that, begin future lists with --reference-column reference";
 
 #[derive(Default)]
 struct MemoColumn<'a> {
@@ -32,25 +36,41 @@ struct MemoColumn<'a> {
     sent: u64,
 }
 
+/// What a row has besides its recipient.
+struct PaymentCells {
+    amount: Amount,
+    memo: Option<Operation>,
+    reference: Option<String>,
+}
+
 pub struct PaymentRules<'a> {
     pub known: &'a KnownAccounts,
+    /// Finds the account of a program by its name.
+    pub find_program: &'a dyn Fn(&str) -> Option<Address>,
     pub payer: Address,
     /// That of the chain.
     pub unit: Option<&'a Unit>,
     /// Whether the user has said that all amounts are in that unit.
     pub is_in_unit: bool,
+    /// Whether the user has said that no other cell belongs to an amount.
+    pub trusts_columns: bool,
     pub memo_column: Option<&'a str>,
+    pub reference_column: Option<&'a str>,
     /// Whether the chain's protocol has memos.
     pub sends_memos: bool,
-    /// Can refuse a memo.
+    /// Can refuse a memo or a reference.
     pub check: &'a dyn Fn(&Operation) -> Result,
 }
 
 impl PaymentRules<'_> {
     /// Reads each row by itself, and only its columns `to` and `amount`.
     pub(super) fn read_as_released(&self, file: &RowFile<'_>) -> Result<RowList> {
-        self.read_with(file, &|_| false, &mut |row| {
-            Ok((Amount(row.amount("amount")?), None))
+        self.read_with(file, &|_| false, &mut |row, _| {
+            Ok(PaymentCells {
+                amount: Amount(row.amount("amount")?),
+                memo: None,
+                reference: None,
+            })
         })
     }
 
@@ -60,26 +80,62 @@ impl PaymentRules<'_> {
             .unit
             .filter(|_| self.is_in_unit || begun.is_none_or(|it| it.has_unit));
         let mut amounts = AmountColumn::of(file, "amount", unit, self.is_in_unit)?;
+        // The marker's hash has settled the amounts of a list that was begun.
+        if self.trusts_columns || begun.is_some() {
+            amounts.trust_columns();
+        }
+        let reference_column = self
+            .reference_column
+            .or_else(|| begun?.reference_column.as_deref());
+        let is_reference =
+            |name: &str| reference_column.is_some_and(|column| is_named(name, column));
         let sends_memos = self.sends_memos && begun.is_none_or(|it| it.sends_memos);
-        let names = self
-            .memo_column
-            .map_or(MEMO_COLUMNS.to_vec(), |name| vec![name]);
+        let names = match self.memo_column {
+            Some(name) => vec![name],
+            None => Vec::from_iter(MEMO_COLUMNS.into_iter().filter(|name| !is_reference(name))),
+        };
         let mut memos = Vec::from_iter(names.into_iter().map(|name| MemoColumn {
             name,
             ..MemoColumn::default()
         }));
         let is_used = |name: &str| {
             let currencies = CURRENCY_COLUMNS.iter().filter(|_| unit.is_some());
-            PAYER_COLUMNS
-                .iter()
-                .chain(currencies)
-                .any(|column| is_named(name, column))
+            is_reference(name)
+                || PAYER_COLUMNS
+                    .iter()
+                    .chain(currencies)
+                    .any(|column| is_named(name, column))
         };
-        let mut list = self.read_with(file, &is_used, &mut |row| {
+        let mut seen = BTreeMap::new();
+        let mut has_references = false;
+        let mut list = self.read_with(file, &is_used, &mut |row, digest| {
             self.check_payer(row)?;
-            Ok((amounts.read(row)?, self.memo(row, &mut memos, sends_memos)?))
+            let reference = if let Some(column) = reference_column {
+                let text = self.reference(row, column, &mut seen)?;
+                // With the usual hash, an earlier release would find no markers and pay again.
+                digest.update(codec::encode(text));
+                Some(text)
+            } else {
+                let text = row.text("reference").unwrap_or_default().trim();
+                (1..=reference::REFERENCE_BYTES_MAX)
+                    .contains(&text.len())
+                    .then_some(text)
+            };
+            has_references |= reference.is_some();
+            Ok(PaymentCells {
+                amount: amounts.read(row)?,
+                memo: self.memo(row, &mut memos, sends_memos)?,
+                reference: reference.map(str::to_owned),
+            })
         })?;
-        list.warnings.extend(amounts.doubt()?);
+        list.warnings.extend(amounts.warnings()?);
+        let checks_references = begun.is_none_or(|it| it.checks_references);
+        list.references = match reference_column {
+            Some(_) => ReferenceUse::Sent,
+            None if !has_references || !self.sends_memos => ReferenceUse::Absent,
+            None if checks_references => ReferenceUse::Checked,
+            None => ReferenceUse::Reported,
+        };
         let mut columns = BTreeMap::new();
         for column in memos.into_iter().filter(|column| column.filled > 0) {
             let name = column.name.trim().to_lowercase();
@@ -94,13 +150,17 @@ impl PaymentRules<'_> {
             list.warnings.push(
                 "the memos are not sent: only a list that begins under protocol 11 has them".into(),
             );
-        } else if columns.contains_key("reference") && self.memo_column.is_none() {
+        } else if columns.contains_key("reference")
+            && self.memo_column.or(reference_column).is_none()
+        {
             list.warnings.push(ONLY_A_MEMO.into());
         }
         list.reading = Some(ListReading {
             has_unit: unit.is_some(),
             sends_memos,
             columns,
+            checks_references,
+            reference_column: reference_column.map(str::to_owned),
         });
         Ok(list)
     }
@@ -109,11 +169,17 @@ impl PaymentRules<'_> {
         &self,
         file: &RowFile<'_>,
         is_used: &dyn Fn(&str) -> bool,
-        rest: &mut impl FnMut(&Row<'_>) -> Result<(Amount, Option<Operation>)>,
+        rest: &mut impl FnMut(&Row<'_>, &mut Sha256) -> Result<PaymentCells>,
     ) -> Result<RowList> {
         let (mut in_hex, mut columns) = (0, Vec::<String>::new());
+        let mut programs = BTreeMap::new();
         let mut list = RowList::read(file, None, &mut |row, digest| {
-            let ((to, is_hex), (amount, memo)) = (self.known.address(row, "to")?, rest(row)?);
+            let (to, is_hex) = self.recipient(row, &mut programs)?;
+            let PaymentCells {
+                amount,
+                memo,
+                reference,
+            } = rest(row, digest)?;
             for (at, (name, _)) in row.cells.iter().enumerate() {
                 let is_known = columns
                     .get(at)
@@ -129,11 +195,64 @@ impl PaymentRules<'_> {
             Ok(ListRow {
                 operation: Operation::Transfer { to, amount },
                 memo,
+                reference,
             })
         })?;
         columns.retain(|name| !(is_used(name) || is_named(name, "to") || is_named(name, "amount")));
         (list.in_hex, list.ignored) = (in_hex, columns);
+        for name in programs.keys() {
+            list.warnings.push(format!(
+                "no account here is named {name}, so the program {name} is paid"
+            ));
+        }
         Ok(list)
+    }
+
+    /// Like [`KnownAccounts::address`], but also takes the name of a program.
+    fn recipient(
+        &self,
+        row: &Row<'_>,
+        programs: &mut BTreeMap<String, Address>,
+    ) -> Result<(Address, bool)> {
+        self.known.address(row, "to").or_else(|unknown| {
+            let name = row.filled("to")?;
+            if let Some(address) = programs.get(name) {
+                return Ok((*address, false));
+            }
+            let address = (self.find_program)(name).ok_or(unknown)?;
+            if programs.len() == PROGRAMS_MAX {
+                return Err(row
+                    .invalid(format_args!("a list may name {PROGRAMS_MAX} programs"))
+                    .help("use their addresses"));
+            }
+            programs.insert(name.to_owned(), address);
+            Ok((address, false))
+        })
+    }
+
+    /// The reference to send with a row. `seen` has the hashes of those before it.
+    fn reference<'r>(
+        &self,
+        row: &'r Row<'_>,
+        column: &str,
+        seen: &mut BTreeMap<[u8; 32], RowPlace>,
+    ) -> Result<&'r str> {
+        let help = "with --reference-column, each row needs a reference of its own";
+        let text = row.filled(column)?;
+        let operation =
+            reference::operation(text).map_err(|why| row.wrong_cell(column, &why.to_string()))?;
+        (self.check)(&operation).map_err(|error| row.invalid(error))?;
+        if let Some(first) = seen.insert(Sha256::digest(text).into(), row.place) {
+            return Err(row
+                .wrong_cell(column, &format!("{first} has the same"))
+                .help(help));
+        }
+        if seen.len() > REFERENCES_MAX {
+            return Err(row
+                .invalid(format_args!("a list may have {REFERENCES_MAX} references"))
+                .help("split the file"));
+        }
+        Ok(text)
     }
 
     fn check_payer(&self, row: &Row<'_>) -> Result {

@@ -2,19 +2,20 @@
 
 use super::{
     Bulk, GROUP_ROWS, RowSet,
-    batch::{Batch, FRAME_BYTES, SLOW_LINK_BYTES, bytes_of},
-    list::ListRow,
+    batch::{Batch, FRAME_BYTES, SLOW_LINK_BYTES, bytes_of, frame_bytes},
+    list::{ListRow, ReferenceUse},
     markers::{Markers, get_account, get_space},
+    targets::Targets,
 };
 use crate::rows::{RowPlace, invalid};
-use client::{Client, Error, ErrorKind, Prices, Result, api, get_prices, paths};
+use client::{Client, Error, ErrorKind, Prices, Result, get_prices};
 use ledger::{
     codec,
     hash::Address,
     keys::PublicKey,
     state::{
         entries::{Key, Record},
-        tree::{Place, PlaceRange, Prefix, RANGE_PROOF_BYTES_MAX, RangeProof},
+        tree::Place,
     },
     transaction::Operation,
     units::{Amount, Version},
@@ -30,7 +31,7 @@ pub struct Summary {
     /// The sum of the amounts that are left.
     pub total: u128,
     pub fees: u128,
-    /// For new accounts, records and markers, less what replaced records of the payer give back.
+    /// For new accounts, records, references and markers, less what replaced records give back.
     pub deposits: u128,
     pub new_accounts: u64,
     pub new_records: u64,
@@ -79,82 +80,6 @@ impl Summary {
     }
 }
 
-/// A request takes about as long as this many entries of a page.
-const ENTRIES_PER_REQUEST: usize = 32;
-
-/// The entries that rows write, each as the 64 bits of its place that follow their common prefix.
-struct Targets {
-    subtree: PlaceRange,
-    offset: usize,
-    /// Sorted.
-    digits: Vec<u64>,
-}
-
-impl Targets {
-    fn below(prefix: Prefix, offset: usize) -> Self {
-        Self {
-            subtree: prefix.into(),
-            offset,
-            digits: Vec::new(),
-        }
-    }
-
-    fn digits_of(&self, place: &Place) -> u64 {
-        place.0[self.offset..]
-            .first_chunk()
-            .map_or(0, |bytes| u64::from_be_bytes(*bytes))
-    }
-
-    /// Passes the targets that exist, and their values, to `on_entry`. Pages skip to the next target,
-    /// so this takes no more requests than there are targets. Where a page has few of them, as in a
-    /// large state, each is asked for alone.
-    fn find(
-        &self,
-        node: &Client,
-        state: &api::StateProof,
-        on_entry: &mut dyn FnMut(u64, &[u8]),
-    ) -> Result {
-        let wrong = |why: &dyn std::fmt::Display| {
-            Error::failed("bad_answer", format!("{}: {why}", node.name()))
-        };
-        let (mut rest, mut is_sparse) = (self.digits.as_slice(), false);
-        while let Some((first, others)) = rest.split_first() {
-            let mut range = self.subtree;
-            range.from.0[self.offset..][..8].copy_from_slice(&first.to_be_bytes());
-            if is_sparse {
-                range.to.0[self.offset..][..8].copy_from_slice(&first.to_be_bytes());
-            }
-            let path = format!(
-                "{}?from={}&to={}",
-                paths::state_entries(&state.height),
-                range.from,
-                range.to
-            );
-            let bytes = const_hex::decode(node.get::<api::StateRange>(&path)?.proof)
-                .map_err(|e| wrong(&e))?;
-            let proof: RangeProof =
-                codec::decode(&bytes, RANGE_PROOF_BYTES_MAX).map_err(|e| wrong(&e))?;
-            let page = proof
-                .verify(state.state_root, range)
-                .map_err(|e| wrong(&e))?;
-            for entry in &page.entries {
-                let digits = self.digits_of(&entry.place);
-                if rest.binary_search(&digits).is_ok() {
-                    on_entry(digits, entry.value);
-                }
-            }
-            let end = page.next.map(|next| self.digits_of(&next));
-            let covered = others.partition_point(|digits| match is_sparse {
-                true => digits == first,
-                false => end.is_none_or(|end| *digits < end),
-            });
-            is_sparse |= covered * ENTRIES_PER_REQUEST < page.entries.len();
-            rest = &others[covered..];
-        }
-        Ok(())
-    }
-}
-
 fn place_of(operation: &Operation) -> Place {
     match operation.clone() {
         Operation::Transfer { to, .. } => Key::Account(to).place(),
@@ -177,7 +102,7 @@ impl Bulk<'_> {
                 .account
                 .balance;
             let claim = bulk.find_claim(&node)?;
-            if claim.missing.is_empty() {
+            if claim.missing.is_empty() && bulk.list.references != ReferenceUse::Sent {
                 for (number, group) in bulk.groups.iter_mut().enumerate() {
                     group.done |= claim.markers.read(&checker, number)?.0;
                 }
@@ -192,12 +117,14 @@ impl Bulk<'_> {
                 begun_at: claim.begun_at,
                 ..Summary::default()
             };
+            summary.warnings.extend(bulk.check_references(&node)?);
             let prices = get_prices(&checker, &node)?;
-            for operation in &claim.missing {
+            let targets = bulk.add_rows(&mut summary, &prices, &claim.markers)?;
+            let sends_rows = summary.transactions > 0;
+            for operation in claim.missing.iter().filter(|_| sends_rows) {
                 bulk.count_transaction(&mut summary, &prices, FRAME_BYTES + bytes_of(operation));
                 summary.deposits += u128::from(prices.parameters.entry_deposit.0);
             }
-            let targets = bulk.add_rows(&mut summary, &prices, &claim.markers)?;
             bulk.add_entries(&mut summary, &prices, &node, targets)?;
             Ok(summary)
         })
@@ -222,37 +149,47 @@ impl Bulk<'_> {
             Some(space) => Targets::below(Key::space_subtree(space), 8),
             None => Targets::below(Key::accounts_subtree(), 1),
         };
+        let sends_references = self.list.references == ReferenceUse::Sent;
         targets.digits.reserve_exact(self.list.len());
         let (mut rows, limits) = (self.list.rows()?, &prices.parameters);
         for (number, group) in self.groups.iter().enumerate() {
             let read: Vec<_> = rows.by_ref().take(GROUP_ROWS).collect::<Result<_>>()?;
             let (places, operations): (Vec<_>, Vec<_>) = read.into_iter().unzip();
-            let mut open: RowSet = !group.done & ((1 << operations.len()) - 1);
+            let open = group.open(operations.len());
             summary.rows += operations.len() as u64;
-            summary.already_done += operations.len() as u64 - u64::from(open.count_ones());
-            summary.deposits += u128::from(limits.entry_deposit.0) * u128::from(group.done == 0);
+            summary.already_done += u64::from(group.done.count_ones());
+            let mut unbatched: RowSet = if sends_references { 0 } else { open };
+            if unbatched != 0 && group.done == 0 {
+                summary.deposits += u128::from(limits.entry_deposit.0);
+            }
             let marker = markers.write(number, 0, Version(0));
-            while open != 0 {
+            while unbatched != 0 {
                 let batch = Batch::fitting(
                     self.payer.key,
                     self.prefix().chain([marker.clone()]),
                     &operations,
-                    open,
+                    unbatched,
                     limits,
                     SLOW_LINK_BYTES,
                 );
                 let batch = batch.map_err(|why| {
-                    let message = format!("{}: {why}", places[open.trailing_zeros() as usize]);
+                    let message = format!("{}: {why}", places[unbatched.trailing_zeros() as usize]);
                     Error::new(ErrorKind::Refused, "out_of_bounds", message)
                 })?;
                 self.count_transaction(summary, prices, batch.bytes);
-                open &= !batch.rows;
+                unbatched &= !batch.rows;
             }
-            for (_, ListRow { operation, .. }) in operations
+            for (_, row) in operations
                 .iter()
                 .enumerate()
-                .filter(|(at, _)| group.done >> at & 1 == 0)
+                .filter(|(at, _)| open >> at & 1 == 1)
             {
+                if sends_references {
+                    let bytes: u64 = self.with_reference(row).iter().map(bytes_of).sum();
+                    self.count_transaction(summary, prices, frame_bytes(self.payer.key) + bytes);
+                    summary.deposits += u128::from(limits.entry_deposit.0);
+                }
+                let operation = &row.operation;
                 targets.digits.push(targets.digits_of(&place_of(operation)));
                 match operation {
                     Operation::Transfer { amount, .. } => summary.total += u128::from(amount.0),
@@ -338,7 +275,9 @@ impl Bulk<'_> {
         let state =
             get_account(&self.payer.checker.asking(node), &self.payer.account())?.state_proof;
         let mut found = None;
-        targets.find(node, &state, &mut |digits, _| found = Some(digits))?;
+        targets.find(node, &state, &mut |place, _| {
+            found = Some(targets.digits_of(place))
+        })?;
         for row in found
             .map(|_| self.list.rows())
             .transpose()?

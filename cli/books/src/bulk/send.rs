@@ -5,20 +5,22 @@
 //! after its marker was read again, so no trouble can apply a row twice.
 
 use super::{
-    Bulk, GROUP_ROWS, MESSAGES_MAX, RETRY_PAUSE, RowSet, Summary,
+    Bulk, GROUP_ROWS, RETRY_PAUSE, RowSet, Summary,
     batch::{Batch, SLOW_LINK_BYTES, row_bytes},
-    flight::{Flight, SentBatch},
-    list::ListRow,
+    flight::{Flight, SentBatch, is_lost_race},
+    list::{ListRow, ReferenceUse},
     markers::{Markers, get_account},
+    references::Collisions,
 };
 use client::{
-    Client, Error, ErrorKind, Result,
+    Client, Error, ErrorKind, ProofChecker, Result,
     api::{self, DryRun, TransactionStatusKind},
     get_prices, paths,
 };
 use ledger::{
     codec,
     genesis::Parameters,
+    meaning::Meaning,
     transaction::{Operation, SignedTransaction, Transaction},
     units::{Height, Nonce, Version},
 };
@@ -27,6 +29,8 @@ use std::time::{Duration, Instant};
 
 /// The most groups in flight. If all their transactions fail, each costs its fee.
 const OPEN_GROUPS_MAX: usize = 128;
+/// The same if each row is a transaction. A node keeps 4,096 transactions of an account.
+const OPEN_REFERENCE_GROUPS_MAX: usize = 15;
 /// A round takes no further group once it has this many bytes. A request may have 4 MiB of hex.
 const ROUND_BYTES_MAX: u64 = 768 << 10;
 /// What a killed run has sent can be committed for so many blocks.
@@ -74,7 +78,13 @@ impl Bulk<'_> {
         loop {
             open.retain(|group| self.open_rows(group) != 0);
             let is_careful = is_short || flight.expects_failures;
-            let groups_max = if is_careful { 1 } else { OPEN_GROUPS_MAX };
+            let groups_max = if is_careful {
+                1
+            } else if self.list.references == ReferenceUse::Sent {
+                OPEN_REFERENCE_GROUPS_MAX
+            } else {
+                OPEN_GROUPS_MAX
+            };
             // A group has one transaction in flight at a time.
             let share = |group: &OpenGroup| group.bytes.min(batch_bytes(&flight));
             let mut bytes: u64 = open.iter().map(share).sum();
@@ -124,8 +134,7 @@ impl Bulk<'_> {
     }
 
     fn open_rows(&self, open: &OpenGroup) -> RowSet {
-        let group = &self.groups[open.number];
-        !(group.done | group.failed()) & ((1 << open.rows.len()) - 1)
+        self.groups[open.number].open(open.rows.len())
     }
 
     /// A careful round waits until nothing is pending, and tries its transactions before it sends them.
@@ -151,7 +160,7 @@ impl Bulk<'_> {
         self.await_block(&node, flight)
     }
 
-    /// Signs and encodes the next transaction of each group, as far as there is room.
+    /// Signs and encodes the next transactions of each group, as far as there is room.
     fn sign_batches(
         &mut self,
         node: &Client,
@@ -173,26 +182,30 @@ impl Bulk<'_> {
             node: node.clone(),
             batch_bytes: batch_bytes(flight),
         };
+        let sends_references = self.list.references == ReferenceUse::Sent;
+        if sends_references {
+            let rows = groups
+                .iter()
+                .flat_map(|group| (group.number * GROUP_ROWS..).zip(&group.rows));
+            self.settle_references(node, &signer.state_proof, rows, &mut Collisions::default())?;
+        }
         let mut room = flight.room().min(ROUND_BYTES_MAX);
         let mut batches = Vec::new();
         for group in groups {
             if room == 0 {
                 break;
             }
-            let (done, version) = round.markers.read(&checker, group.number)?;
-            self.groups[group.number].done |= done;
-            self.look_up_earlier(node, group.number);
-            // This node has not seen a transaction that another one has committed.
-            if self.groups[group.number].done != done {
-                return Err(Error::new(
-                    ErrorKind::Unreachable,
-                    "behind",
-                    format!("{} is behind", node.name()),
-                ));
-            }
-            while let Some((rows, operations)) = self.next_batch(&round, group, version)? {
+            let version = if sends_references {
+                self.look_up_earlier(node, group.number);
+                None
+            } else {
+                Some(self.read_marker(&round, &checker, group.number)?)
+            };
+            let mut open = self.open_rows(group);
+            while let Some((rows, operations)) = self.next_batch(&round, group, open, version)? {
                 if is_careful && self.fails(&round, group, rows, &operations)? {
                     flight.note_failure();
+                    open &= self.open_rows(group);
                     continue;
                 }
                 let nonce = Nonce(signer.next_nonce.0 + batches.len() as u64);
@@ -206,10 +219,36 @@ impl Bulk<'_> {
                 };
                 room = room.saturating_sub(batch.bytes);
                 batches.push((batch, rows, encoded));
-                break;
+                open &= !rows;
+                // A marker's version serves once, and a dry run cannot see what is pending.
+                if !sends_references || is_careful || room == 0 {
+                    break;
+                }
             }
         }
         Ok(batches)
+    }
+
+    /// Notes which rows of a group are done, and returns the version of its marker.
+    fn read_marker(
+        &mut self,
+        round: &Round,
+        checker: &ProofChecker<'_>,
+        number: usize,
+    ) -> Result<Version> {
+        let node = &round.node;
+        let (done, version) = round.markers.read(checker, number)?;
+        self.groups[number].done |= done;
+        self.look_up_earlier(node, number);
+        // This node has not seen a transaction that another one has committed.
+        if self.groups[number].done != done {
+            return Err(Error::new(
+                ErrorKind::Unreachable,
+                "behind",
+                format!("{} is behind", node.name()),
+            ));
+        }
+        Ok(version)
     }
 
     fn submit(
@@ -260,17 +299,23 @@ impl Bulk<'_> {
         Ok(signer)
     }
 
-    /// The next transaction of a group. `None` if no row is left.
+    /// The next transaction of a group. `None` if no row is open. `version` is that of its
+    /// marker, which a list with references lacks.
     fn next_batch(
         &self,
         round: &Round,
         group: &OpenGroup,
-        version: Version,
+        open: RowSet,
+        version: Option<Version>,
     ) -> Result<Option<(RowSet, Vec<Operation>)>> {
-        let (open, done) = (self.open_rows(group), self.groups[group.number].done);
         if open == 0 {
             return Ok(None);
         }
+        let Some(version) = version else {
+            let at = open.trailing_zeros() as usize;
+            return Ok(Some((1 << at, self.with_reference(&group.rows[at]))));
+        };
+        let done = self.groups[group.number].done;
         let head = |rows| {
             self.prefix()
                 .chain([round.markers.write(group.number, done | rows, version)])
@@ -334,8 +379,10 @@ impl Bulk<'_> {
         rows: RowSet,
         operations: &[Operation],
     ) -> Result<bool> {
-        // A memo stays with its payment.
-        let steps = Vec::from_iter(operations.chunk_by(|_, next| next.memo().is_some()));
+        // A memo and a reference stay with their payment.
+        let steps = Vec::from_iter(operations.chunk_by(|_, next| {
+            matches!(next.meaning(), Meaning::Memo(_) | Meaning::Reference(_))
+        }));
         let head = steps.len() - rows.count_ones() as usize;
         let signer: api::Account = round.node.get(&paths::account(&self.payer.key.address()))?;
         let dry_run = |count: usize| {
@@ -368,10 +415,9 @@ impl Bulk<'_> {
         else {
             return Ok(false);
         };
-        if matches!(
-            code.as_str(),
-            "version_mismatch" | "stale_nonce" | "future_nonce" | "expired"
-        ) {
+        if is_lost_race(&code)
+            || matches!(code.as_str(), "stale_nonce" | "future_nonce" | "expired")
+        {
             return Err(Error::new(ErrorKind::Unreachable, code, message));
         }
         let at = (0..GROUP_ROWS)
@@ -382,15 +428,7 @@ impl Bulk<'_> {
             .split_once(": ")
             .filter(|_| message.starts_with("operation "))
             .map_or(&*message, |(_, why)| why);
-        if self.messages.len() < MESSAGES_MAX {
-            self.messages
-                .insert(group.number * GROUP_ROWS + at, message.to_owned());
-        }
-        let failed = &mut self.groups[group.number].failed;
-        match failed.iter_mut().find(|(_, other)| *other == code) {
-            Some((rows, _)) => *rows |= 1 << at,
-            None => failed.push((1 << at, code)),
-        }
+        self.fail_row(group.number * GROUP_ROWS + at, &code, message);
         Ok(true)
     }
 }

@@ -3,6 +3,7 @@
 /// A program that wrote a larger number with a fraction had it as a float, and may have rounded it.
 const FLOAT_EXACT_MAX: u64 = 1 << 53;
 
+pub(super) const NOT_A_NUMBER: &str = "it is not a number";
 pub(super) const NOT_WHOLE: &str = "an amount is a whole number, and is never rounded";
 
 pub(super) struct Decimal<'a> {
@@ -60,7 +61,7 @@ pub(super) fn parse(
     let mut groups: Vec<&str> = text.split(|c: char| !c.is_ascii_digit()).collect();
     let is_mark = |c: &char| ".,_' \u{a0}\u{202f}\u{2009}\u{2019}".contains(*c);
     if !marks.iter().all(is_mark) || groups.iter().any(|group| group.is_empty()) {
-        return Err("it is not a number; write only digits, without a unit");
+        return Err(NOT_A_NUMBER);
     }
     let last = groups.last().copied().unwrap_or_default();
     let has_fraction = match *marks.as_slice() {
@@ -81,7 +82,7 @@ pub(super) fn parse(
     let separators = &marks[..groups.len() - 1];
     let is_regular = is_grouped(&groups) && separators.iter().all(|c| *c == separators[0]);
     if !(separators.is_empty() || is_regular) {
-        return Err("its digits are not in groups of three; write only digits");
+        return Err("its digits are not in groups of three; leave out the thousands separators");
     }
     let mark = match (marks.last(), has_fraction) {
         (Some('.'), true) | (Some(','), false) => Some('.'),

@@ -1,7 +1,11 @@
 //! Reads a column of amounts as a whole: all have one decimal mark, and one currency.
 
-use super::{Cell, Row, RowFile, RowPlace, amount, invalid};
-use client::Result;
+use super::{
+    Cell, Row, RowFile, RowPlace, amount,
+    currencies::{can_mean, code_of, split_currency},
+    invalid, other_cells,
+};
+use client::{Error, Result};
 use ledger::{currency::Unit, units::Amount};
 
 /// The columns that name the currency of their row.
@@ -14,8 +18,6 @@ pub const CURRENCY_COLUMNS: [&str; 5] = [
 ];
 /// A column of any name is one of currencies if it has two of these.
 const COMMON_CURRENCIES: [&str; 8] = ["AUD", "CAD", "CHF", "CNY", "EUR", "GBP", "JPY", "USD"];
-/// The signs that stand for one currency. `$` does not.
-const SIGNS: [(&str, &str); 2] = [("€", "EUR"), ("£", "GBP")];
 
 pub struct AmountColumn<'a> {
     name: &'a str,
@@ -32,6 +34,10 @@ pub struct AmountColumn<'a> {
     /// Whether an amount has decimals, or names its unit itself.
     shows_unit: bool,
     has_json_number: bool,
+    /// Whether other cells may cast doubt on an amount.
+    checks_other_cells: bool,
+    /// The first comma that may group digits, on a chain without decimals.
+    comma_warning: Option<String>,
 }
 
 impl<'a> AmountColumn<'a> {
@@ -60,14 +66,27 @@ impl<'a> AmountColumn<'a> {
             common: None,
             shows_unit: false,
             has_json_number: false,
+            checks_other_cells: true,
+            comma_warning: None,
         })
+    }
+
+    /// Takes each amount as it is, whatever the cells beside it look like.
+    pub const fn trust_columns(&mut self) {
+        self.checks_other_cells = false;
     }
 
     pub fn read(&mut self, row: &Row<'_>) -> Result<Amount> {
         let (name, text) = (self.name, row.filled(self.name)?);
         let wrong = |why: &str| row.wrong_cell(name, why);
         let (number, in_cell) = self.unit.map_or((text, ""), |_| split_currency(text));
-        let unit = self.unit_of(row, in_cell)?;
+        let unit = self.unit_of(row, in_cell).map_err(|error| {
+            // The letters of `n/a` are no currency.
+            match amount::parse(number, |_| None) {
+                Err(why @ amount::NOT_A_NUMBER) => self.unreadable(row, why),
+                _ => error,
+            }
+        })?;
         let has_thousandths = unit.is_some_and(|unit| unit.decimals() >= 3);
         let is_decimal_mark = |found| match self.mark.filter(|_| !row.is_json(name)) {
             Some((mark, _)) if mark != found => Some(false),
@@ -75,7 +94,8 @@ impl<'a> AmountColumn<'a> {
             None if has_thousandths && !row.is_json(name) => None,
             _ => row.usual_decimal_mark(name, found),
         };
-        let decimal = amount::parse(number, is_decimal_mark).map_err(wrong)?;
+        let decimal =
+            amount::parse(number, is_decimal_mark).map_err(|why| self.unreadable(row, why))?;
         if let Some((own, (mark, place))) = decimal.mark.zip(self.mark)
             && own != mark
             && !row.is_json(name)
@@ -86,6 +106,15 @@ impl<'a> AmountColumn<'a> {
             .help("write all amounts of the file in one way"));
         }
         self.refuse_second_currency(row)?;
+        if self.checks_other_cells {
+            // In `1.234,50`, the point only seems to begin a fraction.
+            if matches!(decimal.fraction.len(), 0 | 3) {
+                self.check_comma(row, number)?;
+            }
+            if let Some(of_chain) = self.unit {
+                other_cells::check_currency(row, of_chain, unit.is_some())?;
+            }
+        }
         self.shows_unit |= !(decimal.fraction.is_empty() && in_cell.is_empty());
         self.has_json_number |= row.is_json(name);
         match (unit, self.unit) {
@@ -107,17 +136,58 @@ impl<'a> AmountColumn<'a> {
         }
     }
 
-    /// After the last row: a warning if the amounts may be meant in another scale than they were read in.
+    fn unreadable(&self, row: &Row<'_>, why: &str) -> Error {
+        let error = row.wrong_cell(self.name, why);
+        if why != amount::NOT_A_NUMBER {
+            return error;
+        }
+        let Some(unit) = self.unit else {
+            return error.help("the chain has no unit, so write the whole number that it counts");
+        };
+        // Advice to drop the currency would turn dollars into cents.
+        let number = unit.decimal(123_450);
+        error.help(format!("write each amount like {number} {}", unit.symbol()))
+    }
+
+    fn check_comma(&mut self, row: &Row<'_>, number: &str) -> Result {
+        if self.unit.is_some_and(|unit| unit.decimals() > 0) {
+            return other_cells::check_comma(row, self.name, number, self.unit);
+        }
+        if self.comma_warning.is_none()
+            && let Err(doubt) = other_cells::check_comma(row, self.name, number, self.unit)
+        {
+            self.comma_warning = Some(format!("{}; it is read as the second", doubt.message));
+        }
+        Ok(())
+    }
+
+    /// After the last row: warnings if the amounts may be meant otherwise than they were read.
     ///
     /// # Errors
     /// For whole numbers in JSON beside a currency, which is how payment services write cents.
-    pub fn doubt(&self) -> Result<Option<String>> {
+    pub fn warnings(self) -> Result<Vec<String>> {
+        Ok(self
+            .scale_warning()?
+            .into_iter()
+            .chain(self.comma_warning)
+            .collect())
+    }
+
+    fn scale_warning(&self) -> Result<Option<String>> {
         let Some((symbol, _)) = self
             .currency
             .as_ref()
             .filter(|(symbol, _)| !symbol.is_empty())
         else {
-            return Ok(None);
+            let unit = self.unit.filter(|unit| unit.decimals() > 0);
+            return Ok(unit.map(|unit| {
+                format!(
+                    "the amounts have no unit, so 120 is read as {0}; a file in whole {1} needs \
+                 a column `currency`, or `tx pay` --unit {1}",
+                    unit.show(120),
+                    unit.symbol()
+                )
+            }));
         };
         let Some(unit) = self.unit else {
             return Ok(Some(format!(
@@ -164,19 +234,27 @@ impl<'a> AmountColumn<'a> {
             .map(|column| row.text(column))
             .chain([Ok(in_cell)])
         {
-            let named = named?.trim();
-            let named = SIGNS
-                .iter()
-                .find(|(sign, _)| *sign == named)
-                .map_or(named, |(_, symbol)| symbol);
+            let named = code_of(named?.trim());
             if let Some(unit) = self.unit
                 && !named.is_empty()
                 && !named.eq_ignore_ascii_case(unit.symbol())
             {
-                return Err(row.invalid(format_args!(
-                    "its currency is {named:.12}, and the chain's unit is {}",
-                    unit.symbol()
-                )));
+                let symbol = unit.symbol();
+                let other = || {
+                    row.invalid(format_args!(
+                        "its currency is {named:.12}, and the chain's unit is {symbol}"
+                    ))
+                };
+                if !can_mean(named, symbol) {
+                    return Err(other());
+                }
+                // Many currencies are written `$`, so the option or a column must say which it is.
+                if own.is_empty() {
+                    return Err(other().help(format!(
+                        "if {named} means {symbol}, give `tx pay` --unit {symbol}, \
+                         or write {symbol} in its place"
+                    )));
+                }
             }
             if own.is_empty() {
                 own = named.to_uppercase();
@@ -195,19 +273,5 @@ impl<'a> AmountColumn<'a> {
                 .help("a chain has one currency, so all rows must have the same"));
         }
         Ok(self.unit.filter(|_| !own.is_empty()))
-    }
-}
-
-/// The number in a cell, and the currency before or after it.
-fn split_currency(text: &str) -> (&str, &str) {
-    let is_currency =
-        |c: char| c.is_ascii_alphabetic() || SIGNS.iter().any(|(sign, _)| sign.contains(c));
-    match (
-        text.trim_start_matches(is_currency),
-        text.trim_end_matches(is_currency),
-    ) {
-        ("", _) => (text, ""),
-        (number, _) if number != text => (number.trim(), &text[..text.len() - number.len()]),
-        (_, number) => (number.trim(), &text[number.len()..]),
     }
 }

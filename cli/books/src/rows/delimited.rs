@@ -58,6 +58,7 @@ pub(super) fn read(
                 .zip(lines.cells.iter().map(cell))
                 .collect(),
             may_have_decimal_comma: delimiter != b',',
+            commas_before_digits: &lines.commas_before_digits,
         };
         // Spreadsheets leave out empty cells at the end. A line without a separator is a footer.
         let is_footer = lines.cells.len() == 1 && names.len() > 1;
@@ -136,6 +137,7 @@ struct Lines<R> {
     count: u64,
     skips_space: bool,
     cells: ByteRecord,
+    commas_before_digits: Vec<usize>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -154,6 +156,7 @@ impl<R: BufRead> Lines<R> {
             count: 0,
             skips_space: false,
             cells: ByteRecord::new(),
+            commas_before_digits: Vec::new(),
         }
     }
 
@@ -175,6 +178,7 @@ impl<R: BufRead> Lines<R> {
         const STRAY: &str =
             "a double quote is not closed, or text follows it; write a quote within quotes twice";
         self.cells.clear();
+        self.commas_before_digits.clear();
         let (mut cell, mut within, mut has_bytes) = (Vec::new(), Within::Start, false);
         let mut text = self.text.by_ref().take(ROW_BYTES_MAX);
         while let Some(byte) = take_byte(&mut text, None)? {
@@ -194,6 +198,12 @@ impl<R: BufRead> Lines<R> {
                     return Ok(true);
                 }
                 _ if byte == self.delimiter => {
+                    if byte == b',' && within == Within::Plain {
+                        let rest = text.fill_buf().map_err(|e| e.to_string())?;
+                        if rest.first().is_some_and(u8::is_ascii_digit) {
+                            self.commas_before_digits.push(self.cells.len());
+                        }
+                    }
                     self.cells.push_field(&cell);
                     cell.clear();
                     if self.skips_space {

@@ -88,6 +88,7 @@ fn row(place: RowPlace, fields: &[(String, Box<RawValue>)]) -> Result<Row<'_>> {
         place,
         cells: cells.collect(),
         may_have_decimal_comma: false,
+        commas_before_digits: &[],
     })
 }
 

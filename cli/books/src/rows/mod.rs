@@ -5,9 +5,11 @@
 
 mod amount;
 mod column;
+mod currencies;
 mod delimited;
 mod encoding;
 mod json;
+mod other_cells;
 #[cfg(test)]
 mod tests;
 
@@ -61,6 +63,8 @@ pub struct Row<'a> {
     pub cells: Vec<(&'a str, Cell<'a>)>,
     /// Whether a comma in a number may stand before a fraction.
     may_have_decimal_comma: bool,
+    /// The positions of the unquoted cells that end at a comma right before a digit.
+    commas_before_digits: &'a [usize],
 }
 
 impl<'a> Row<'a> {
@@ -95,6 +99,18 @@ impl<'a> Row<'a> {
         })
         .and_then(|decimal| decimal.as_whole())
         .map_err(|why| self.wrong_cell(column, why))
+    }
+
+    /// The name and text of the next cell, if the comma before it could be part of a number.
+    fn digits_after(&self, column: &str) -> Option<(&str, &str)> {
+        self.commas_before_digits
+            .iter()
+            .find_map(|at| match self.cells.get(*at..)? {
+                [(own, _), (name, Cell::Text(text)), ..] if is_named(own, column) => {
+                    Some((*name, text.trim()))
+                }
+                _ => None,
+            })
     }
 
     fn is_json(&self, column: &str) -> bool {

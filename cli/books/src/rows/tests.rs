@@ -55,7 +55,7 @@ fn what_could_lose_or_change_a_row_is_refused_with_its_place() {
         ("to,amount\nbob,1.5\n", "never rounded"),
         ("to,amount\nbob,1.23457E+11\n", "exponent"),
         ("to,amount\nbob,(5)\n", "negative"),
-        ("to,amount\nbob,$5\n", "without a unit"),
+        ("to,amount\nbob,$5\n", "not a number"),
         ("to,amount\nbob,12 34\n", "groups of three"),
         (
             "to,amount\nbob,18446744073709551616\n",

@@ -24,7 +24,7 @@ pub(super) fn query(
     caller: Option<&str>,
     min_height: Option<u64>,
 ) -> Result {
-    let caller = caller.map(|name| Names::of(&context.dir).address(name));
+    let caller = caller.map(|name| Names::of_chain(context).address(name));
     let caller = caller.transpose()?;
     context.read_from(min_height.map(Height), &mut |client| {
         let answer = query_program(client, method, arguments, caller)?;

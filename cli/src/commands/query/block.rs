@@ -143,6 +143,15 @@ pub(super) fn show_transaction(query: &Query<'_>, id: &str) -> Result {
     let mut found = get_transaction(checker, client, id)?;
     found.add_receipt(checker, client)?;
     found.name_used_reference();
+    for message in found
+        .node_message
+        .iter_mut()
+        .chain([&mut found.answer.message])
+    {
+        *message = query
+            .names
+            .show_failure(found.answer.code.as_deref(), message);
+    }
     let answer = &found.answer;
     let pictures = match &answer.id {
         Some(id) => pictures_with(checker, client, id, answer.height)?,

@@ -250,7 +250,7 @@ fn show(context: &Context, args: &QueryArgs) -> Result {
     let read = |show: &dyn Fn(&Query<'_>) -> Result| args.read(context, show);
     match &args.command {
         QueryCommand::Account { account } => {
-            let address = Names::of(&context.dir).address(account)?;
+            let address = Names::of_chain(context).address(account)?;
             read(&|query| show_account(query, address))
         }
         QueryCommand::Accounts => read(&lists::list_accounts),

@@ -13,7 +13,7 @@ use serde_json::json;
 
 pub(super) fn run(context: &Context, args: &QueryArgs, account: &str, text: &str) -> Result {
     reference::operation(text).map_err(|why| Failure::usage(why.to_string()))?;
-    let account = Names::of(&context.dir).address(account)?;
+    let account = Names::of_chain(context).address(account)?;
     args.read(context, &|query| {
         let (found, verified) =
             get_reference(query.checker, &account, text, args.height.map(Height))?;

@@ -25,7 +25,7 @@ pub struct StatementArgs {
 }
 
 pub(super) fn run(context: &Context, args: &QueryArgs, what: &StatementArgs) -> Result {
-    let names = Names::of(&context.dir);
+    let names = Names::of_chain(context);
     let address = names.address(&what.account)?;
     let shown = args.read(context, &|query: &Query<'_>| {
         let (node, others) = ((query.checker, query.client), context.others(query.client));

@@ -152,7 +152,7 @@ fn dry_run(approving: &Approving<'_>, keys: &[SecretKey]) -> Result {
     let is_refused = answer.code.is_some();
     let signers = keys.iter().filter(|_| !is_refused).map(SecretKey::address);
     let progress = Progress::of(approving.state, change, &Vec::from_iter(signers));
-    let mut lines = vec![("status", dry_run_status(&answer))];
+    let mut lines = vec![("status", dry_run_status(&answer, &Names::of_chain(context)))];
     lines.extend(progress.pairs("then approved by"));
     let approval = Some(progress);
     let mut facts = TransactionFacts::of_user(&[change.operation()], None, None);

@@ -275,6 +275,13 @@ pub struct PayArgs {
     /// Column with the memo of each payment [default: `memo`, or else `reference`]
     #[arg(long, value_name = "COLUMN")]
     pub memo_column: Option<String>,
+    /// Pay each row under the reference in this column, like `tx transfer --reference`. Each row
+    /// then takes a transaction and a deposit
+    #[arg(long, value_name = "COLUMN")]
+    pub reference_column: Option<String>,
+    /// Confirm that other cells are not part of an amount, such as the memo 50 in `bob,12,50`
+    #[arg(long)]
+    pub trust_columns: bool,
 }
 
 #[derive(Debug, Args)]

@@ -34,6 +34,8 @@ use std::{
 /// The name of this work for [`interrupt::set_unfinished`].
 const WORK: &str = "list";
 const RUN_AGAIN: &str = "run the same command again: it sends only the rows that are left";
+const USED_REFERENCE: &str = "`tintype query reference ACCOUNT TEXT` shows what was paid under a used reference; \
+    only if its row is a further payment, send that row alone with another reference";
 
 #[derive(Serialize)]
 struct Document<'a> {
@@ -53,7 +55,13 @@ pub(super) fn pay(
 ) -> Result {
     check_options(args)?;
     let (label, memo_column) = (&pay.list.label, pay.memo_column.as_deref());
-    let columns = Vec::from_iter(["to", "amount"].into_iter().chain(memo_column));
+    let reference_column = pay.reference_column.as_deref();
+    let columns = Vec::from_iter(
+        ["to", "amount"]
+            .into_iter()
+            .chain(memo_column)
+            .chain(reference_column),
+    );
     let file = RowFile::open(&pay.list.file, &columns)?;
     let named = pay
         .unit
@@ -66,7 +74,7 @@ pub(super) fn pay(
             Ok((get_prices(&checker, node)?, get_unit(&checker, None)?))
         })?;
         let sends_memos = prices.rules.has_references;
-        if memo_column.is_some() && !sends_memos {
+        if memo_column.or(reference_column).is_some() && !sends_memos {
             return Err(
                 Failure::new(Exit::Refused, "unsupported_protocol", NEEDS_PROTOCOL_11)
                     .help("approve it with `tintype tx upgrade` first"),
@@ -74,10 +82,13 @@ pub(super) fn pay(
         }
         let rules = PaymentRules {
             known: &names.known_accounts(Some(&signer.key))?,
+            find_program: &|name| names.program(name).ok()?,
             payer: payer.account(),
             unit: named.as_ref().or(unit.as_ref()),
             is_in_unit: named.is_some(),
+            trusts_columns: pay.trust_columns,
             memo_column,
+            reference_column,
             sends_memos,
             check: &|memo| {
                 Ok(refuse_secrets(
@@ -148,10 +159,13 @@ fn send(
         let when = find_earlier(out, &mut bulk)
             .map(|time| format!(" on {time}"))
             .unwrap_or_default();
-        let begun = grouped(summary.begun_at.unwrap_or_default().0);
-        summary.warnings.push(format!(
-            "nothing is sent: the list {label} was begun at height {begun}, and finished{when}"
-        ));
+        summary.warnings.push(match summary.begun_at {
+            Some(begun) => format!(
+                "nothing is sent: the list {label} was begun at height {}, and finished{when}",
+                grouped(begun.0)
+            ),
+            None => "nothing is sent: each row was paid under its reference before".into(),
+        });
     }
     for warning in &summary.warnings {
         out.note(&format!("warning: {}", visible(warning)));
@@ -178,7 +192,7 @@ fn send_checked(
     summary: &Summary,
     text: String,
 ) -> Result {
-    let is_open = summary.already_done < summary.rows;
+    let is_open = summary.transactions > 0;
     let document = |counts, error| Document {
         label,
         counts,
@@ -192,6 +206,10 @@ fn send_checked(
             .with_details(&document(bulk.counts(), None)));
     }
     if args.dry_run {
+        if let Some(failure) = failed_rows(&bulk, bulk.counts(), "would fail") {
+            out.tell(&text);
+            return Err(failure.with_details(&document(bulk.counts(), None)));
+        }
         out.result(&document(bulk.counts(), None), || text);
         return Ok(());
     }
@@ -204,11 +222,14 @@ fn send_checked(
             find_earlier(out, &mut bulk);
         })
     } else {
+        if summary.already_done < summary.rows {
+            find_earlier(out, &mut bulk);
+        }
         Ok(())
     };
     let counts = bulk.counts();
     let failure = sent.err().map(|failure| failure.help(RUN_AGAIN));
-    let failure = failure.or_else(|| failed_rows(counts));
+    let failure = failure.or_else(|| failed_rows(&bulk, counts, "failed"));
     let document = document(
         counts,
         failure
@@ -223,14 +244,19 @@ fn send_checked(
     }
 }
 
-fn failed_rows(counts: RowCounts) -> Option<Failure> {
+fn failed_rows(bulk: &Bulk<'_>, counts: RowCounts, verb: &str) -> Option<Failure> {
     let (failed, rows) = (grouped(counts.failed), counted(counts.rows, "row"));
     let failure = Failure::new(
         Exit::Refused,
         "rows_failed",
-        format!("{failed} of {rows} failed"),
+        format!("{failed} of {rows} {verb}"),
     );
-    (counts.failed > 0).then(|| failure.help(format!("remove the cause, and {RUN_AGAIN}")))
+    let help = if bulk.has_used_references() {
+        format!("{USED_REFERENCE}. For any other row, {RUN_AGAIN}")
+    } else {
+        format!("remove the cause, and {RUN_AGAIN}")
+    };
+    (counts.failed > 0).then(|| failure.help(help))
 }
 
 fn send_with_progress(out: Output, bulk: &mut Bulk<'_>, summary: &Summary) -> Result {
@@ -348,7 +374,10 @@ fn result_text(result: &RowResult<'_>, names: &Names) -> String {
         RowStatus::AlreadyDone => "already done".to_owned(),
         RowStatus::Failed => format!(
             "failed: {}",
-            result.message.or(result.code).unwrap_or_default()
+            names.show_failure(
+                result.code,
+                result.message.or(result.code).unwrap_or_default()
+            )
         ),
         RowStatus::Unknown => format!("unknown: {id} may still be committed"),
         _ => "not sent".to_owned(),

@@ -83,7 +83,7 @@ fn check_reference(args: &TxArgs) -> Result {
         | TxCommand::Key(_) => return Ok(()),
         TxCommand::Send { .. } => "the transaction is signed already",
         TxCommand::Pay(_) | TxCommand::Import(_) => {
-            "a list has --label in the place of a reference"
+            "a list has --label in the place of a reference, and `tx pay` has --reference-column"
         }
         _ => "an approval counts once without a reference",
     };
@@ -178,7 +178,7 @@ fn named_signer(args: &SendArgs, names: &Names) -> Result<Signer> {
 fn check_payer(context: &Context, from: &str, key: &SecretKey, names: &Names) -> Result {
     let owner = names.show(&key.address());
     let is_kept_here = || names.file_of(&key.address().to_bech32()).is_ok();
-    let payer = match names.address(from) {
+    let payer = match names.local_address(from) {
         Ok(payer) if payer == key.address() => return Ok(()),
         Ok(payer) => names.show(&payer),
         Err(failure) if failure.exit == Exit::Usage => return Err(failure),

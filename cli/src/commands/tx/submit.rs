@@ -140,7 +140,7 @@ impl<'a> Submission<'a> {
         facts.set_movements(answer.movements.take());
         let document = with_facts(json!(findings.beside(&answer)), &facts);
         self.context.out.result(&document, || {
-            let mut head = vec![("status", dry_run_status(&answer))];
+            let mut head = vec![("status", dry_run_status(&answer, self.typed.names))];
             head.extend(
                 facts
                     .receipt
@@ -236,10 +236,13 @@ impl<'a> Submission<'a> {
     }
 }
 
-pub(super) fn dry_run_status(answer: &DryRun) -> String {
+pub(super) fn dry_run_status(answer: &DryRun, names: &Names) -> String {
     match &answer.code {
         None => "would be committed".to_owned(),
-        Some(code) => format!("would fail ({code}): {}", answer.message),
+        Some(code) => format!(
+            "would fail ({code}): {}",
+            names.show_failure(Some(code), &answer.message)
+        ),
     }
 }
 

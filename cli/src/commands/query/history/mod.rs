@@ -41,7 +41,7 @@ pub struct HistoryArgs {
 
 pub(super) fn run(context: &Context, args: &QueryArgs, what: &HistoryArgs) -> Result {
     let subject = match (&what.account, what.space.clone(), &what.key) {
-        (Some(name), ..) => Key::Account(Names::of(&context.dir).address(name)?),
+        (Some(name), ..) => Key::Account(Names::of_chain(context).address(name)?),
         (None, Some(space), Some(key)) => Key::Record {
             space,
             key: key.clone().into_bytes(),

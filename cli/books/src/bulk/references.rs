@@ -1,0 +1,159 @@
+//! Compares the references of rows with those that the payer has applied.
+//!
+//! A transaction has at most one reference. So a list normally sends none, and only refuses the
+//! rows whose references are applied when it is checked. On request, each row is instead the very
+//! transaction that `tx transfer --reference` makes. The reference then takes the place of the
+//! marker, and each of the two commands recognises the other's payment as a repeat.
+
+use super::{
+    Bulk, GROUP_ROWS,
+    list::{ListRow, ReferenceUse},
+    markers::get_account,
+    targets::Targets,
+};
+use client::{Client, Error, Result, api};
+use ledger::{
+    codec,
+    meaning::{Meaning, Reason},
+    reference::{self, AppliedReference},
+    state::entries::{Key, Record},
+    transaction::Operation,
+    units::Height,
+};
+use std::collections::BTreeMap;
+
+/// So many rows are in memory, and share the pages of a lookup.
+const LOOKUP_ROWS_MAX: usize = 50_000;
+
+/// The open rows whose references belong to other transactions.
+#[derive(Default)]
+pub(super) struct Collisions {
+    count: usize,
+    first: Option<String>,
+}
+
+impl Bulk<'_> {
+    /// The operations of a row that is a transaction of its own.
+    pub(super) fn with_reference(&self, row: &ListRow) -> Vec<Operation> {
+        let reference = row
+            .reference
+            .as_deref()
+            .map(|text| Meaning::Reference(text).operation());
+        self.prefix()
+            .chain(row.operations().cloned())
+            .chain(reference)
+            .collect()
+    }
+
+    /// Settles all rows whose references are applied. Returns a warning about the collisions.
+    pub(super) fn check_references(&mut self, node: &Client) -> Result<Option<String>> {
+        if self.list.references == ReferenceUse::Absent {
+            return Ok(None);
+        }
+        // A check that is repeated with another node must count the same rows again.
+        for group in &mut self.groups {
+            group.failed.clear();
+        }
+        let mut collisions = Collisions::default();
+        let mut rows = self.list.rows()?.map(|row| Ok(row?.1));
+        for first in (0..self.list.len()).step_by(LOOKUP_ROWS_MAX) {
+            let part: Vec<ListRow> = rows.by_ref().take(LOOKUP_ROWS_MAX).collect::<Result<_>>()?;
+            let payer = get_account(&self.payer.checker.asking(node), &self.payer.account())?;
+            self.settle_references(
+                node,
+                &payer.state_proof,
+                (first..).zip(&part),
+                &mut collisions,
+            )?;
+        }
+        let effect = if self.list.references == ReferenceUse::Reported {
+            "paid all the same, because an earlier release has begun this list"
+        } else {
+            "not paid"
+        };
+        let count = collisions.count;
+        Ok(collisions
+            .first
+            .map(|first| format!("{first}; such rows ({count} in all) are {effect}")))
+    }
+
+    /// Marks each open row whose reference is applied as done or failed. Rows come with their index.
+    pub(super) fn settle_references<'r>(
+        &mut self,
+        node: &Client,
+        state: &api::StateProof,
+        rows: impl Iterator<Item = (usize, &'r ListRow)>,
+        collisions: &mut Collisions,
+    ) -> Result {
+        let account = self.payer.account();
+        let mut targets = Targets::below(Key::space_subtree(reference::SPACE), 8);
+        let mut wanted = Vec::new();
+        for (index, row) in rows {
+            let open = self.groups[index / GROUP_ROWS].open(GROUP_ROWS);
+            if let Some(text) = &row.reference
+                && open >> (index % GROUP_ROWS) & 1 == 1
+            {
+                let key = Key::Record {
+                    space: reference::SPACE.into(),
+                    key: reference::record_key(&account, text).into(),
+                };
+                let place = key.place();
+                targets.digits.push(targets.digits_of(&place));
+                wanted.push((index, row, text, place));
+            }
+        }
+        targets.digits.sort_unstable();
+        let mut records = BTreeMap::new();
+        targets.find(node, state, &mut |place, value| {
+            records.insert(*place, decode(value));
+        })?;
+        for (index, row, text, place) in wanted {
+            let Some(record) = records.get(&place) else {
+                continue;
+            };
+            let (applied, height) = record.ok_or_else(|| {
+                Error::failed(
+                    "bad_answer",
+                    format!("{}: a reference cannot be decoded", node.name()),
+                )
+            })?;
+            let is_sent = self.list.references == ReferenceUse::Sent;
+            if is_sent
+                && applied.operations_hash == reference::operations_hash(&self.with_reference(row))
+            {
+                let bit = 1 << (index % GROUP_ROWS);
+                let group = &mut self.groups[index / GROUP_ROWS];
+                group.done |= bit;
+                group.earlier.push((bit, applied.id, height));
+                continue;
+            }
+            let mut message = format!(
+                "the reference {text:?} belongs to transaction {} at height {height}",
+                applied.id
+            );
+            if is_sent {
+                message.push_str(", which has another recipient, amount or memo");
+            }
+            collisions.count += 1;
+            collisions
+                .first
+                .get_or_insert_with(|| format!("row {}: {message}", index + 1));
+            if self.list.references != ReferenceUse::Reported {
+                self.fail_row(index, Reason::REFERENCE_ERROR_CODE, &message);
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a row has failed because another transaction has its reference.
+    pub fn has_used_references(&self) -> bool {
+        let mut failed = self.groups.iter().flat_map(|group| &group.failed);
+        failed.any(|(_, code)| code == Reason::REFERENCE_ERROR_CODE)
+    }
+}
+
+fn decode(entry: &[u8]) -> Option<(AppliedReference, Height)> {
+    let record: Record = codec::decode(entry, entry.len()).ok()?;
+    let applied = codec::decode(&record.value, record.value.len()).ok()?;
+    Some((applied, record.written_at))
+}

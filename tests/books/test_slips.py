@@ -1,0 +1,172 @@
+"""Ordinary slips pay no wrong sum, and the advice that they get leads to the right one."""
+
+import json
+import os
+from concurrent.futures import ThreadPoolExecutor
+
+from bookkeeping import Books, address
+from harness.program import text_of
+
+REAL = "--reference-column reference"
+# A module with a memory and the empty method `run`.
+PROGRAM = bytes.fromhex(
+    "0061736d01000000 010401600000 03020100 0503010001 071002066d656d6f727902000372756e0000 0a040102000b"
+)
+
+
+class Slips(Books):
+    @classmethod
+    def prepare(cls):
+        cls.program.start_testnet("--validators 1 --unit USD --decimals 2")
+        cls.program("tx fees --per-kib 10 --collector faucet")
+
+    def pay(self, text, options, exit_code=0):
+        (self.program.folder / "list.csv").write_text(text)
+        return self.program(f"tx pay list.csv {options}", exit_code)
+
+    def total(self, text, options=""):
+        return self.pay(text, f"--label tried --dry-run {options}")["summary"]["total"]
+
+    def refusal(self, text, options=""):
+        return "{message}: {help}".format(**self.pay(text, f"--label tried --dry-run {options}", 1)["error"])
+
+    def balance(self, account):
+        return self.program(f"query account {account}")["balance"]
+
+    def test_a_row_whose_reference_was_paid_is_refused(self):
+        to = address("refused")
+        self.program(f"tx transfer alice {to} 5 --reference INV-7")
+        self.program(f"tx transfer bob {to} 100 --reference INV-8")
+        text = f"to,amount,memo,Reference\n{to},5,rent, INV-7\n{to},20,,INV-8"
+        self.assertEqual(self.pay(text, "--label used --dry-run", 3)["summary"]["total"], 20)
+        for status in ("done", "already_done"):
+            results = self.pay(text, "--label used", 3)["results"]
+            self.assertEqual([row["code"] or row["status"] for row in results], ["reference_used", status])
+        self.assertIn("without the option", self.pay(text, f"--label used {REAL}", 3)["error"]["help"])
+        self.assertEqual(self.balance(to), 125)
+
+    def test_real_references_pay_once_in_either_order(self):
+        to = address("either")
+        first = self.program(f"tx transfer alice {to} 5 --reference A")
+        before = self.balance("alice")
+        text = f"to,amount,reference,memo\n{to},5,A\n{to},20,B,rent"
+        paid = self.pay(text, f"--label real {REAL}")
+        self.assert_has(paid["results"][0], status="already_done", id=first["id"], reference="A")
+        costs = sum(paid["summary"][part] for part in ("total", "fees", "deposits"))
+        self.assertEqual(before - self.balance("alice"), costs)
+        again = self.program(f"tx transfer alice {to} 20 --reference B --memo rent")
+        self.assert_has(again, repeated=True, id=paid["results"][1]["id"])
+        for options in ("--label real", f"--label other {REAL}"):
+            self.assert_has(self.pay(text, options), already_done=2)
+        self.assert_has(self.pay(text.replace(",20,", ",21,"), f"--label more {REAL}", 3), failed=1)
+        self.assertEqual(self.balance(to), 25)
+        self.assertIn("line 2 has the same", self.refusal(text.replace(",B", ",A"), REAL))
+        self.assertIn("empty", self.refusal(text.replace(",B", ","), REAL))
+
+    def test_lists_with_the_same_references_race(self):
+        to = address("race")
+        file = self.save("race.csv", [(to, 1, f"R{row}") for row in range(150)], "to,amount,reference")
+        with ThreadPoolExecutor() as pool:
+            runs = list(pool.map(lambda label: self.program(f"tx pay {file} --label {label} {REAL}"), "xxy"))
+        self.assertEqual((sum(run["done"] for run in runs), self.balance(to)), (150, 150))
+
+    def test_a_failed_row_keeps_its_reference_free(self):
+        text = "to,amount,reference\nbob,1,F1\nbob,2000000,F2\nbob,1,F3"
+        self.assert_has(self.pay(text, f"--label short --from carol --force {REAL}", 3), done=2, failed=1)
+        self.program("testnet fund carol 2000000")
+        self.assert_has(self.pay(text, f"--label short --from carol {REAL}"), done=1, already_done=2)
+
+    def test_a_comma_that_may_be_inside_an_amount(self):
+        head = "to,amount,memo\nbob,"
+        for cells in ("12,50", "12,5", "$12,50", "12,50 USD", "1,500", "1,234.50", "1 234,50"):
+            self.assertIn("ambiguous", self.refusal(head + cells, "--unit USD"), cells)
+        self.assertIn("--trust-columns", self.refusal(head + "12,50"))
+        self.assertEqual(self.total(head + "12,50", "--unit USD --trust-columns"), 1200)
+        self.assertEqual(self.total(head + '"12,50"', "--unit USD"), 1250)
+        for cells in ('"12",50', '12,"50"', "12.00,50", "12,2026", "12,3 chairs"):
+            self.assertEqual(self.total(head + cells, "--unit USD"), 1200, cells)
+
+    def test_a_currency_in_another_column(self):
+        for column, cell in (("unit", "USD"), ("Währung", "usd"), ("memo", "$"), ("in", "Dollars")):
+            text = f"to;amount;{column}\nbob;120;{cell}"
+            self.assertIn("--unit USD", self.refusal(text))
+            self.assertEqual((self.total(text, "--unit USD"), self.total(text, "--trust-columns")), (12000, 120))
+        for cell, options in (("EUR", ""), ("EUR", "--unit USD"), ("cents", "--unit USD")):
+            self.assertIn("the chain's unit is USD", self.refusal(f"to;amount;unit\nbob;120;{cell}", options))
+        summary = self.pay("to;amount;unit\nbob;120;4B", "--label tried --dry-run")["summary"]
+        self.assertIn("1.20 USD", summary["warnings"][0])
+
+    def test_a_dollar_sign(self):
+        for cell in ("$1,234.50 ", " $ 1,234.50", "US$1234.5", "1 234,50 $"):
+            text = f'to,amount\nbob,"{cell}"'
+            self.assertEqual(self.total(text, "--unit USD"), 123450)
+            self.assertIn("--unit USD", self.refusal(text))
+        self.assertIn("its currency is CA$", self.refusal("to,amount\nbob,CA$5", "--unit USD"))
+        self.assertIn("like 1234.50 USD", self.refusal("to,amount\nbob,$5 USD"))
+        self.assertEqual(self.total("to,amount\nbob,1234.50 USD"), 123450)
+
+    def test_a_list_that_a_release_has_begun_is_finished_as_it_was_read(self):
+        program = self.program
+        text = "to,amount,memo,unit,reference\nbob,12,50,USD,OLD"
+        self.pay(text.replace("12", '"12"').replace("USD", ""), "--label model")
+        space = f"labels-{self.address_of('alice'):.32}"
+        marker = json.loads(program(f"query record {space} list/model")["value"])
+        marker["reading"].pop("checks_references", None)
+        program.write("marker.json", marker)
+        program(f"tx put {space} list/old --value-file marker.json")
+        program("tx transfer alice bob 1 --reference OLD")
+        self.pay(text, "--label old --unit USD", 3)
+        done = self.pay(text, "--label old")
+        self.assert_has(done["results"][0], status="done", amount=12, memo="50")
+        self.assertIn("paid all the same", done["summary"]["warnings"][-1])
+
+    def test_a_text_may_begin_with_a_hyphen_but_swallows_no_option(self):
+        sent = self.program('tx transfer alice bob 1 --memo "-5% discount" --reference -7')
+        self.assert_has(sent, memo="-5% discount", reference="-7")
+        self.program("tx transfer alice bob 1 --memo --dry-run", 2)
+
+    def test_the_reader_of_csv_may_go_away(self):
+        file = self.save("long.csv", [("bob", 1)] * 200)
+        reader, writer = os.pipe()
+        os.close(reader)
+        self.addCleanup(os.close, writer)
+        for line in (f"tx pay {file} --label long", "query statement bob"):
+            self.assertEqual(self.program.execute(f"{line} --csv", stdout=writer).returncode, 0)
+
+    def test_an_exported_key_keeps_its_account(self):
+        program = self.program
+        program("keys add spare")
+        program("tx key replace spare --from dave")
+        (program.folder / "words").touch(0o600)
+        (program.folder / "words").write_text("open sesame")
+        texts = [text_of(program, "keys export spare")]
+        program("keys export spare plain")
+        program("keys protect spare --passphrase-file words")
+        program("keys export spare locked --passphrase-file words")
+        texts += [(program.folder / name).read_text() for name in ("plain", "locked")]
+        for number, text in enumerate(texts):
+            (program.folder / "copy").write_text(text)
+            imported = program(f"keys import key{number} copy --dir elsewhere --passphrase-file words")
+            self.assertEqual(imported["address"], self.address_of("dave"))
+
+    def test_a_program_is_an_account(self):
+        program = self.program
+        (program.folder / "empty.wasm").write_bytes(PROGRAM)
+        for name in ("shop", "bob", "Carol"):
+            program(f"program deploy {name} empty.wasm")
+        program("tx transfer alice shop 5")
+        self.assertIn("the program shop", self.pay("to,amount\nshop,2", "--label shop")["summary"]["warnings"][0])
+        self.assertEqual((self.balance("shop"), program("query statement shop")["closing"]), (7, 7))
+        self.assertEqual(program("query account bob")["address"], self.address_of("bob"))
+        for name in ("shops", "Carol"):
+            self.assertEqual(program(f"tx transfer alice {name} 5", 3)["error"]["code"], "not_found")
+
+    def test_a_low_balance_is_shown_in_the_unit(self):
+        pay = f"tx pay {self.save('much.csv', [('bob', '90000 USD')])} --label much"
+        transfer = "tx transfer alice bob 90000USD"
+        failed = self.program(transfer, 3)
+        self.assertIn("9000000 to transfer", failed["error"]["message"])
+        for line in (transfer, f"{transfer} --dry-run", pay, f"{pay} --force", f"query tx {failed['id']}"):
+            done = self.program.execute(line)
+            wanted = rb"balance is [\d,.]+ USD, needs [\d,.]+ USD: 90,000.00 USD to transfer"
+            self.assertRegex(done.stdout + done.stderr, wanted, line)
