@@ -35,7 +35,7 @@ async function send({ key, orders, seconds }) {
   const sendOne = ({ operations, reference }) =>
     senders
       .get(key)
-      .send(operations.map(withBytes), { timeout_ms: seconds * 1000, reference })
+      .send(operations.map(withBytes), { timeout_ms: seconds * 1000, ...(reference && { reference }) })
       .then(
         (committed) => ({ ...committed, status: 'committed' }),
         (error) => ({ ...failure(error), status: error.code === 'timeout' ? 'unknown' : 'failed' }),

@@ -24,7 +24,8 @@ def failure(error: tintype.Error) -> Any:
 def send(key: str, order: Any, seconds: int) -> Any:
     operations = tintype.Transaction.decode(bytes.fromhex(order["draft"])).operations
     try:
-        return sender(key).send(*operations, timeout=seconds, reference=order.get("reference"))
+        once = {"reference": order["reference"]} if "reference" in order else {}
+        return sender(key).send(*operations, timeout=seconds, **once)
     except tintype.Error as error:
         return failure(error) | {"status": "unknown" if isinstance(error, tintype.UndecidedError) else "failed"}
 

@@ -28,6 +28,8 @@ test('the page asks for the token of each node, and again when it is revoked', a
   await shows(page, 'does not know the token');
   await enter(page, testnet.url, `${token} `);
   await shows(page, /bob.*✓ verified here/s);
+  await shows(page, /Movements.*up to block.*There is none/s);
+  assert.doesNotMatch(await page.content(), /cannot list them/);
   await page.reload();
   await shows(page, /bob.*✓ verified here/s);
   assert.ok(!`${page.url()} ${await page.content()} ${await page.evaluate(() => JSON.stringify(localStorage))}`.includes(token));

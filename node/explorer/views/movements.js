@@ -5,6 +5,7 @@ import { h } from '../lib/element.js';
 import { link } from '../lib/routes.js';
 import { account, foreign, notes } from '../lib/sentences.js';
 import { count, listed, short, shortened } from '../lib/text.js';
+import { withToken } from '../network/page-client.js';
 import { block, card, command, empty, rows, timeCell } from './parts.js';
 
 /** @typedef {import('../../clients/javascript/src/movements.js').Movement} Movement */
@@ -43,7 +44,7 @@ async function extend(client, address, until, known = { movements: [], until: 0,
   const gap = known.missing.at(-1);
   const since = gap?.to === known.until ? gap.from : known.until + 1;
   if (until < Math.max(since, known.until)) return known;
-  const page = await client.ask((node) => readMovements(node, address, { since, until }));
+  const page = await client.ask((node) => readMovements(withToken(node), address, { since, until }));
   const older = page.next ? [] : known.movements.filter(({ height }) => height < since);
   const movements = [...page.movements, ...older];
   return {

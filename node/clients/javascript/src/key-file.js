@@ -53,7 +53,8 @@ export async function openKeyFile(content, passphrase) {
   const plain = await subtle().decrypt({ name: 'AES-CBC', iv: toBytes(iv) }, key, toBytes(secret[1])).catch(() => null);
   const file = plain && fromDer(fromBytes(new Uint8Array(plain)));
   if (!file) throw malformed('the passphrase of this key is wrong', 'give it without a line break at its end');
-  return { ...file, public_key: /^\s*Public key: (\S+)/m.exec(`${text}`)?.[1] ?? file.public_key };
+  const account = /^\s*Account: (tt1\S*)/m.exec(`${text}`)?.[1];
+  return { ...file, account, public_key: /^\s*Public key: (\S+)/m.exec(`${text}`)?.[1] ?? file.public_key };
 }
 
 /** PowerShell saves UTF-16. The words around a key may be in any encoding. @type {(bytes: Uint8Array) => string} */

@@ -28,6 +28,16 @@ export function noteText(kind, given) {
   return text;
 }
 
+let hasWarned = false;
+
+/** An option without a value is often an invoice that was not found. Released programs pass it on purpose. @type {(options: unknown) => void} */
+export function warnOfMissingReference(options) {
+  const given = Object(options);
+  if (hasWarned || !('reference' in given) || given.reference != null) return;
+  hasWarned = true;
+  console.warn(`tintype: \`reference\` is ${given.reference}, so a repeat of this transaction is applied again; give a text, or leave the option out`);
+}
+
 /** Whether the state lacks the entry. A proxy can say `not_found`, too. @type {(error: any) => boolean} */
 export const isAbsence = ({ code, details }) => code === 'not_found' && 'verified' in details;
 

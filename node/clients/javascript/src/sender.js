@@ -24,6 +24,7 @@ import { MixUps } from './mix-ups.js';
 import { FirstResult, unknownResult, withUpgradeAdvice } from './once.js';
 import { checkOperations, inOperation } from './operations.js';
 import { programFailure } from './programs.js';
+import { warnOfMissingReference } from './references.js';
 import { signTransaction } from './transaction.js';
 import { errorOf, INVALID, isVerdict, post, unclear } from './verdicts.js';
 import { SendWindow } from './window.js';
@@ -141,6 +142,7 @@ export class Sender {
   async send(operations, options = {}) {
     const timeout_ms = isMapped(arguments) ? undefined : timeoutOf(options, arguments.length);
     const checked = checkOperations(operations, this.#key.seed, options);
+    warnOfMissingReference(options);
     const digits = checked.operations.map(operation.write).join('').length;
     if (digits > TRANSACTION_DIGITS_MAX) {
       throw new TintypeError('too_large', 'a transaction has at most 1 MiB', 'split it into smaller transactions');

@@ -82,4 +82,7 @@ test('the key files of the command line are read', async () => {
   await writeFile(passphrase, 'open sesame\n', { mode: 0o600 });
   await testnet.run('keys', 'protect', 'spare', '--new-passphrase-file', passphrase);
   assert.equal((await Key.import(await readFile(join(testnet.dir, 'keys/spare')), { passphrase: 'open sesame' })).seed, key.seed);
+  const exported = join(testnet.dir, 'exported');
+  await testnet.run('keys', 'export', 'spare', exported, '--passphrase-file', passphrase);
+  assert.equal((await Key.import(await readFile(exported), { passphrase: 'open sesame' })).address, bob.address);
 });

@@ -46,6 +46,18 @@ async function prepare(testnet = current) {
 const device = (client, key) => new Sender(client, { ...key, sign: key.sign.bind(key) });
 const kinds = async (client, { id }) => (await client.transaction(id)).actions.map(({ kind }) => kind);
 
+test('a missing reference is refused by the recipes, and gets a warning elsewhere', async (t) => {
+  const { client, to, sender, pay } = await prepare();
+  const { mock } = t.mock.method(console, 'warn', () => {});
+  for (const recipe of RECIPES) await assert.rejects(new Function(`return ${recipe}`)()(sender, to, 5, undefined), /needs its invoice/);
+  await sender.send({ kind: 'transfer', to, amount: 5 });
+  assert.equal(mock.callCount(), 0);
+  await pay({ reference: undefined });
+  await pay({ reference: null });
+  assert.equal(mock.callCount(), 1);
+  assert.equal((await client.account(to)).balance, 15n);
+});
+
 test('the recipes pay once', async () => {
   for (const [at, testnet] of [current, old].entries()) {
     const { client, key, to, sender } = await prepare(testnet);

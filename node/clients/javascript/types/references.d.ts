@@ -13,6 +13,8 @@ export type Unit = {
 export type AskState = (read: (from: import('./entries.js').CheckedNode, height?: number) => Promise<any>) => Promise<any>;
 /** @type {(kind: 'reference' | 'memo', given: unknown) => string} */
 export declare function noteText(kind: "memo" | "reference", given: unknown): string;
+/** An option without a value is often an invoice that was not found. Released programs pass it on purpose. @type {(options: unknown) => void} */
+export declare function warnOfMissingReference(options: unknown): void;
 /** Whether the state lacks the entry. A proxy can say `not_found`, too. @type {(error: any) => boolean} */
 export declare const isAbsence: (error: any) => boolean;
 /** @type {(ask: AskState, account: string, text: string) => Promise<AppliedReference>} */

@@ -182,3 +182,6 @@ class PrivateChain(unittest.TestCase):
         self.net.run("keys", "protect", "spare", "--new-passphrase-file", passphrase)
         opened = SecretKey.load(self.net.folder / "keys/spare", passphrase="open sesame")
         self.assertEqual((key.address, opened.address, opened.seed), (bob.address, bob.address, key.seed))
+        exported = self.net.folder / "exported"
+        self.net.run("keys", "export", "spare", exported, "--passphrase-file", passphrase)
+        self.assertEqual(SecretKey(exported.read_text(), passphrase="open sesame").address, bob.address)

@@ -33,6 +33,26 @@ def disturbed(path, body=None, *rest, **named):
 client.nodes[0].request = disturbed
 pay(tintype.Sender(client, key), to, 1000, "INV-7")
 """
+# The parent has an idle connection and a payment under way when it forks its workers.
+FORKING_APP = """
+import os, sys, threading, tintype
+url, seed, to = sys.argv[1:]
+client, key = tintype.Client(url), tintype.SecretKey(seed)
+signed, forked = threading.Event(), threading.Event()
+sender = tintype.Sender(client, key, on_signed=lambda _: signed.is_set() or (signed.set(), forked.wait()))
+waiting = sender.submit(tintype.Transfer(to, 100))
+signed.wait()
+for _ in range(3):
+    if os.fork() == 0:
+        for _ in range(30):
+            assert client.nodes[0].get(f"/v1/accounts/{key.address}")["address"] == key.address
+            assert "header" in client.nodes[0].get("/v1/light/latest")
+        sender.transfer(to, 1, timeout=30)
+        os._exit(0)
+forked.set()
+waiting.result()
+sys.exit(any([os.wait()[1] for _ in range(3)]))
+"""
 
 
 class Payments(unittest.TestCase):
@@ -70,6 +90,23 @@ class References(Payments):
 
     def test_the_recipe_pays_once(self):
         self.check_recipe(RECIPES[0])
+
+    def test_a_missing_reference_is_refused_by_the_recipes_and_logged_elsewhere(self):
+        for recipe in RECIPES:
+            names = {"tintype": tintype}
+            exec(recipe, names)
+            self.assertRaisesRegex(ValueError, "needs its invoice", names["pay"], self.sender, self.to, 5, None)
+        tintype.references.warn_of_missing_reference.cache_clear()
+        with self.assertLogs("tintype") as logs:
+            self.sender.transfer(self.to, 5)
+            self.assertEqual(logs.output, [])
+            self.sender.transfer(self.to, 5, reference=None)
+        self.assertEqual(self.client.account(self.to).balance, 10)
+
+    def test_forked_workers_share_no_connection_and_no_payment(self):
+        words = [sys.executable, "-W", "ignore", "-c", FORKING_APP, self.net.urls[0], self.key.seed, self.to]
+        self.assertEqual(subprocess.run(words, cwd=PACKAGE, timeout=120).returncode, 0)
+        self.assertEqual(self.client.account(self.to).balance, 103)
 
     def test_a_repeat_is_free_and_other_operations_are_refused(self):
         self.assertRaisesRegex(RefusedError, "insufficient_balance", self.pay, amount=9000)

@@ -11,6 +11,7 @@ from typing import TypeVar
 
 from .answers import TransactionStatus
 from .errors import Error, NotVerifiedError
+from .forks import reset_after_fork
 from .marks import BehindError, BlockMark, read_head, read_light_block, read_mark
 from .node import Node
 from .proof_checker import ProofChecker
@@ -38,6 +39,10 @@ class HeightFloor:
         self._height = 0
         # How often the chain went back.
         self._drops = 0
+        reset_after_fork(self, HeightFloor._renew_lock)
+
+    def _renew_lock(self) -> None:
+        self._lock = threading.Lock()
 
     def rise(self, height: int, mark: BlockMark | None = None) -> None:
         with self._lock:

@@ -119,7 +119,9 @@ def _from_pem(text: str, name: str, passphrase: str | bytes | None) -> KeyFile:
         if passphrase is None:
             raise _encrypted(name)
         listed = re.search(r"^\s*Public key: (\S+)", text, re.MULTILINE)
-        return KeyFile(_decrypted(_pem_content(body, name), name, passphrase), listed[1] if listed else None)
+        account = re.search(r"^\s*Account: (tt1\S*)", text, re.MULTILINE)
+        seed = _decrypted(_pem_content(body, name), name, passphrase)
+        return KeyFile(seed, listed[1] if listed else None, account=account[1] if account else None)
     if not (read := {"PRIVATE KEY": _from_der, "OPENSSH PRIVATE KEY": _from_openssh}.get(label)):
         raise _other_algorithm(name)
     if key := read(_pem_content(body, name), name):

@@ -92,6 +92,7 @@ class Node:
 
     def __init__(self, url: str, *, token: str | None = None) -> None:
         self._idle: list[http.client.HTTPConnection] = []
+        self._process = os.getpid()
         self._parts, login = _split_login(url)
         self._secrets = headers_for(login, token)
         self.url = self._parts.geturl()
@@ -158,6 +159,13 @@ class Node:
             connection.close()
 
     def _idle_connection(self) -> http.client.HTTPConnection:
+        # After a fork, parent and child would read each other's answers. Some servers fork without Python's hooks.
+        if self._process != os.getpid():
+            inherited = self._idle
+            self._idle = []
+            self._process = os.getpid()
+            for connection in inherited:
+                connection.close()
         try:
             return self._idle.pop()
         except IndexError:

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import logging
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import cache
 
 from .answers import Record
 from .codec import Address, decode
@@ -19,6 +21,22 @@ REFERENCE_BYTES_MAX = 128
 MEMO_BYTES_MAX = 256
 
 RecordReader = Callable[[str, bytes], Record]
+
+
+class _NoReference(str):
+    """The default of `reference`. A `None` is often an invoice that was not found."""
+
+
+NO_REFERENCE: str = _NoReference()
+
+
+@cache
+def warn_of_missing_reference() -> None:
+    """Warns once. It logs, because `warnings.warn` can be set to raise, which would stop released programs."""
+    logging.getLogger("tintype").warning(
+        "tintype: `reference` is None, so a repeat of this transaction is applied again; "
+        "give a text, or leave the argument out"
+    )
 
 
 @dataclass(frozen=True)

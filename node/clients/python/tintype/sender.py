@@ -54,6 +54,7 @@ from .client import Client
 from .codec import encode_as
 from .credentials import DENIED
 from .errors import Error, InputError, RefusedError, UndecidedError, UnreachableError
+from .forks import reset_after_fork
 from .genesis import Genesis
 from .inputs import checked_secret_key, refuse_seed, role_for, wrong_type
 from .keys import SecretKey
@@ -63,7 +64,7 @@ from .node import Node, api_path
 from .once import FirstResults
 from .programs import call
 from .receipts import Receipt
-from .references import checked_reference
+from .references import NO_REFERENCE, checked_reference, warn_of_missing_reference
 from .references import memo as memo_operation
 from .salts import add_salts, can_salt
 from .submission import BARRED, WRONG_KEY, Future, Submission, given_up_error
@@ -116,6 +117,12 @@ class Sender:
         self._client = client
         self._key = checked_secret_key(key)
         self._on_signed = on_signed
+        self._chain = ""
+        self._start_empty()
+        reset_after_fork(self, Sender._start_empty)
+
+    def _start_empty(self) -> None:
+        """What waits at a fork stays with the parent, or both processes would sign it."""
         self._lock = threading.Lock()
         # The lock protects these.
         self._new: deque[Submission] = deque()
@@ -127,9 +134,8 @@ class Sender:
         self._window = Window()
         self._vain_waits = 0
         self._undecided: list[Submission] = []
-        self._mix_ups = MixUps(client)
-        self._first = FirstResults(client, key.address)
-        self._chain = ""
+        self._mix_ups = MixUps(self._client)
+        self._first = FirstResults(self._client, self._key.address)
         self._next_nonce = 0
         self._height = 0
         self._turn = 0
@@ -141,7 +147,7 @@ class Sender:
         self._problem: Error | None = None
 
     def send(
-        self, *operations: Operation, reference: str | None = None, timeout: float = DEFAULT_TIMEOUT
+        self, *operations: Operation, reference: str | None = NO_REFERENCE, timeout: float = DEFAULT_TIMEOUT
     ) -> TransactionStatus:
         """Sends a transaction and waits until it is in a block. Applies either all operations or none.
 
@@ -178,7 +184,7 @@ class Sender:
         amount: int,
         *,
         memo: str | None = None,
-        reference: str | None = None,
+        reference: str | None = NO_REFERENCE,
         timeout: float = DEFAULT_TIMEOUT,
     ) -> TransactionStatus:
         """Sends one transfer, like `send`. `memo` says what it is for."""
@@ -192,7 +198,7 @@ class Sender:
         arguments: object = None,
         *,
         amount: int = 0,
-        reference: str | None = None,
+        reference: str | None = NO_REFERENCE,
         timeout: float = DEFAULT_TIMEOUT,
     ) -> Receipt:
         """Calls a method of a program, like `send`, and returns its receipt.
@@ -207,7 +213,7 @@ class Sender:
             help = "do not send a new one: ask for `client.receipt(id)`"
             raise UndecidedError(error.code, message, help, {"id": status.id, "status": "committed"}) from error
 
-    def submit(self, *operations: Operation, reference: str | None = None) -> Future:
+    def submit(self, *operations: Operation, reference: str | None = NO_REFERENCE) -> Future:
         """Like `send`, but returns at once. The future can be cancelled until the transaction is signed.
 
         It raises the `InputError` for hex that only the chain shows to be of the wrong kind.
@@ -242,7 +248,9 @@ class Sender:
             return role_for(self._key, digits) or (trust.role_of(digits) if isinstance(trust, Genesis) else None)
 
         copies = checked_operations(operations, role_of, self._key)
-        if reference is not None:
+        if reference is None:
+            warn_of_missing_reference()
+        elif reference is not NO_REFERENCE:
             copies = with_reference(copies, checked_reference(reference))
             refuse_seed(self._key, reference.encode(), "the reference")
         return Submission(naming_account(self._key, copies), bare=bare_in(operations, role_of))
