@@ -8,7 +8,7 @@ use crate::{
     output::table::{fields, grouped, table},
     testnet::{Testnet, create::now},
 };
-use books::mirror::{HistoryGap, Mirror, MirrorProgress, Verdict, verify};
+use books::mirror::{HistoryGap, Mirror, MirrorProgress, UnlinkedRows, Verdict, verify};
 use clap::{Args, Subcommand};
 use client::{Client, paths};
 use ledger::{block::Header, genesis::Genesis, hash::Address};
@@ -184,8 +184,13 @@ fn follow(context: &Context, database: &str, args: &MirrorArgs) -> Result {
         }
         MirrorProgress::NotFilled(why) => out.note(&format!("warning: cannot fill a gap: {why}")),
         MirrorProgress::Waiting(why) => out.note(&format!("warning: {why}; trying again")),
+        // With --once the summary warns, if the gap is still there.
+        MirrorProgress::Unlinked(rows) if !args.once => out.note(&format!("warning: {rows}")),
         _ => {}
     };
+    if let Some(rows) = UnlinkedRows::below(&mirror.gaps()?) {
+        report(MirrorProgress::Unlinked(rows));
+    }
     if let Some(mut files) = files {
         mirror.follow(&mut files, true, &report)?;
     }
@@ -206,6 +211,11 @@ fn print_summary(context: &Context, mirror: &mut Mirror) -> Result {
         .ok_or_else(|| Failure::not_found("the source has no block and no snapshot"))?;
     let mut document = block_document("done", last);
     (document["complete"], document["gaps"]) = (gaps.is_empty().into(), json!(gaps));
+    let unlinked = UnlinkedRows::below(&gaps);
+    document["unlinked_up_to"] = json!(unlinked.map(|rows| rows.up_to));
+    if let Some(rows) = unlinked {
+        context.out.note(&format!("warning: {rows}"));
+    }
     context.out.result(&document, || {
         fields(&[
             ("height", grouped(last.height.0)),

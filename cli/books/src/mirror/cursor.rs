@@ -58,6 +58,33 @@ impl std::fmt::Display for HistoryGap {
     }
 }
 
+/// Rows below a gap of blocks. They were certified, but no hashes tie them to the later rows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct UnlinkedRows {
+    pub up_to: Height,
+}
+
+impl UnlinkedRows {
+    pub fn below(gaps: &[HistoryGap]) -> Option<Self> {
+        let highest = Lacking::Blocks.heights_in(gaps).pop()?;
+        let up_to = highest.start().previous()?;
+        (up_to > Height::GENESIS).then_some(Self { up_to })
+    }
+}
+
+impl std::fmt::Display for UnlinkedRows {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(
+            f,
+            "a gap follows block {}, so the history up to there may contain payments that a \
+             `testnet load` has undone. To find out, add a source of the missing blocks with \
+             `tintype mirror --from`. If you have loaded a testnet, mirror into a new database",
+            self.up_to
+        )
+    }
+}
+
 impl HistoryGap {
     pub(super) fn of(heights: &Heights, lacks: Lacking) -> impl Iterator<Item = Self> {
         heights.iter().map(move |range| Self {

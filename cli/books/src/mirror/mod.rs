@@ -18,7 +18,7 @@ mod state_rows;
 mod tables;
 mod verify;
 
-pub use cursor::{HistoryGap, Lacking};
+pub use cursor::{HistoryGap, Lacking, UnlinkedRows};
 pub use verify::{RowDifference, Verdict, verify};
 
 use client::{Error, ErrorKind, Result};
@@ -58,6 +58,8 @@ pub enum MirrorProgress<'a> {
     /// The tables are now those after this block.
     Committed(&'a Header),
     Gap(HistoryGap),
+    /// A new gap has rows below it.
+    Unlinked(UnlinkedRows),
     /// A gap has shrunk, and these are left.
     Filled(&'a [HistoryGap]),
     /// The source has blocks of a gap, but they could not be used.
@@ -227,6 +229,11 @@ impl Mirror {
         })?;
         let has_advanced = walk.height() > self.walk.height();
         self.walk = walk;
+        if UnlinkedRows::below(&gaps).is_some()
+            && let Some(rows) = UnlinkedRows::below(&self.gaps()?)
+        {
+            report(MirrorProgress::Unlinked(rows));
+        }
         gaps.into_iter()
             .for_each(|gap| report(MirrorProgress::Gap(gap)));
         if let Some(last) = self.last_block().filter(|_| has_advanced) {

@@ -5,7 +5,7 @@
 //! through the chain as a new mirror would, and compares the rows in place of writing them.
 
 use super::{
-    cursor::{self, HistoryGap, Lacking},
+    cursor::{self, HistoryGap, Lacking, UnlinkedRows},
     database::{Database, at_heights},
     history_rows::HistoryRows,
     place, schema,
@@ -120,6 +120,7 @@ pub fn verify(place: &str, trust: &Trust, sources: &mut [ChainSource<'_>]) -> Re
     warnings.extend(
         available.map(|gap| format!("the rows of {gap} are missing, although a source has them")),
     );
+    warnings.extend(UnlinkedRows::below(&gaps).map(|rows| rows.to_string()));
     let unchecked = comparison.unchecked(height);
     Ok(Verdict {
         ok: root == computed_root && comparison.total == 0,
