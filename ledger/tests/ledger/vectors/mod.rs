@@ -5,6 +5,7 @@
 
 mod operations;
 mod pictures;
+mod transactions;
 
 use crate::samples::voters;
 use ledger::{
