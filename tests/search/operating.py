@@ -93,7 +93,7 @@ def heal(world: World) -> None:
 
 @step(1.5, lambda world: world.running())
 def restart(world: World) -> None:
-    """Kills one running node or all, and starts them again. Some lose their scratch file meanwhile."""
+    """Kills one running node or all, and starts them again. They gain foreign entries, or lose scratch files."""
     nodes = world.random.choice((world.running(), [a_node(world, "running")]))
     world.note(f"kill and start {', '.join(node.name for node in nodes)}")
     for node in nodes:
@@ -103,6 +103,8 @@ def restart(world: World) -> None:
             file, is_deleted = world.random.choice(files), world.random.random() < 0.5
             world.note(f"{'delete' if is_deleted else 'cut'} scratch/{file.name} of {node.name}")
             file.unlink() if is_deleted else os.truncate(file, file.stat().st_size // 2)
+        for folder in [*node.folder.glob("wal"), *node.folder.glob("snapshots/manifests")]:
+            (folder / ".Trashes").mkdir(exist_ok=True)
         world.net.start(node)
 
 
@@ -121,7 +123,7 @@ def prune(world: World) -> None:
     world.note(f"{node.name} keeps 8 blocks")
     world.net.end(node, "stop")
     file = node.folder / "tintype.toml"
-    text = re.sub(r"(?m)^keep = \d+", "keep = 2", file.read_text()).replace("backfill = true", "backfill = false")
+    text = re.sub(r"(?m)^keep = \d+", "keep = 2", file.read_text())
     file.write_text(text + "\n[ledger]\nkeep_blocks = 8\n")
     world.net.start(node)
 

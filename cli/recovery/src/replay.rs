@@ -84,6 +84,9 @@ pub fn recover(
     };
     walk.keep_up_to(snapshot_height)?;
     walk.execute_up_to(&mut tip, options.to_height)?;
+    let wants_all = options.to_height.is_none();
+    walk.sources
+        .judge_unreadable(tip.last.height, &tip.voters()?, wants_all);
     walk.finish_past(tip.last.height)?;
     let BlockWalk {
         mut sources,
@@ -337,6 +340,7 @@ impl BlockWalk<'_> {
                 .filter(|gap| gap.contains(last.next()))
                 .map(|gap| gap.to_string())
                 .chain(blocks.faults.values().chain(warnings).cloned())
+                .chain(self.sources.first_unreadable())
                 .next()
                 .map(|why| format!(" ({why})"))
                 .unwrap_or_default();

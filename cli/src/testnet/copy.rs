@@ -4,7 +4,7 @@ use ledger::store::volume;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use std::{fs, io, path::Path};
 
-/// Copies a file or a folder, if it exists.
+/// Copies a file or a folder, if it exists, without what other software has added to it.
 pub fn copy(from: &Path, to: &Path) -> io::Result<()> {
     copy_with(from, to, &|from, to| fs::copy(from, to).map(|_| ()))
 }
@@ -25,6 +25,7 @@ fn copy_with(
     if from.is_dir() {
         fs::create_dir_all(to)?;
         let mut entries: Vec<fs::DirEntry> = fs::read_dir(from)?.collect::<io::Result<_>>()?;
+        entries.retain(|entry| !volume::is_foreign(&entry.file_name().to_string_lossy()));
         if volume::is_fixed(from) {
             let content = volume::content(from).map_err(io::Error::other)?;
             entries.retain(|entry| content.iter().any(|name| entry.file_name() == **name));

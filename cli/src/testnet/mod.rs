@@ -177,7 +177,7 @@ impl Testnet {
     pub fn foreign_entries(&self) -> Result<Vec<String>> {
         let entries = self.entries()?;
         let foreign = entries.into_iter().filter(|(name, path)| {
-            name != ledger::store::volume::LOST_AND_FOUND && !is_testnet_entry(path)
+            !ledger::store::volume::is_foreign(name) && !is_testnet_entry(path)
         });
         Ok(foreign.map(|(name, _)| name).collect())
     }

@@ -147,7 +147,7 @@ impl From<ReadError> for ApiError {
                 (StatusCode::NOT_FOUND, "not_found", help)
             }
             ReadError::Pruned { .. } => {
-                let help = "ask for a later height, or use a node that keeps more; with `sync.backfill` in tintype.toml a node that does not prune fetches its missing blocks";
+                let help = "ask for a later height, or use a node that keeps more; with `sync.backfill` in tintype.toml a node fetches its missing blocks, as far as its limits allow";
                 (StatusCode::GONE, "pruned", help)
             }
             ReadError::StateGone { .. } => {

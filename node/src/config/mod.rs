@@ -410,7 +410,7 @@ impl Config {
                 return wrong(field, ms.to_string(), "1 to 3600000");
             }
         }
-        if let Some((field, value, wanted)) = self.ledger.fault(self.sync.backfill) {
+        if let Some((field, value, wanted)) = self.ledger.fault() {
             return wrong(field, value, wanted);
         }
         if self.state.memory == Some(0) {

@@ -28,7 +28,7 @@ impl Retention {
     }
 
     /// The first invalid setting: its name, its value, and what is valid.
-    pub(super) fn fault(&self, backfills: bool) -> Option<(&'static str, String, &'static str)> {
+    pub(super) fn fault(&self) -> Option<(&'static str, String, &'static str)> {
         // Other programs take 0 for "no limit". Here it would mean "delete everything".
         let positive = "at least 1; leave it out to keep everything";
         if self.keep_bytes == Some(0) {
@@ -37,9 +37,7 @@ impl Retention {
         if self.keep_blocks == Some(0) {
             return Some(("ledger.keep_blocks", "0".into(), positive));
         }
-        let wanted = "false with ledger.keep_bytes or ledger.keep_blocks: backfill fetches the \
-                      blocks that pruning deletes";
-        (backfills && !self.keeps_all()).then(|| ("sync.backfill", "true".into(), wanted))
+        None
     }
 
     /// Describes the limits that were probably meant in another unit.
@@ -94,10 +92,6 @@ mod tests {
             ("keep_bytes = -1", "line 3"),
             ("keep_bytes = 1.5", "in quotes"),
             ("keep_bytes = \"much\"", "such as 1GiB"),
-            (
-                "keep_blocks = 9\n[sync]\nbackfill = true",
-                "pruning deletes",
-            ),
         ] {
             let error = parse(lines).unwrap_err();
             assert!(error.contains(words), "{lines}: {error}");

@@ -12,16 +12,13 @@ use super::{
     disk::{self, Content},
     error::Result,
     load::join,
-    locations::{ChunkLocations, ReadError, UnreadableChunk},
+    locations::{ChunkLocations, ReadError, UnreadableChunk, hashes_in},
 };
 use crate::{
     chunk::ChunkId,
     manifest::{Manifest, UntrustedManifest},
 };
-use ledger::{
-    state::tree::{JoinError, Part, Tree},
-    store::disk::{TEMPORARY_END, names},
-};
+use ledger::state::tree::{JoinError, Part, Tree};
 use std::path::{Path, PathBuf};
 
 #[derive(Debug, thiserror::Error)]
@@ -72,15 +69,11 @@ impl Inspector {
     fn manifests_in(&self, folder: &str) -> Result<StoredManifests> {
         let folder = self.dir.join(folder);
         let mut found = StoredManifests::default();
-        if !folder.is_dir() {
-            return Ok(found);
-        }
-        for name in names(&folder)? {
-            if name.ends_with(TEMPORARY_END) {
-                continue;
-            }
-            let path = folder.join(&name);
-            let what = match disk::read(&path, MANIFEST_BYTES_MAX)? {
+        for (_, path) in hashes_in(&folder)? {
+            // One unreadable file must not hide the other snapshots.
+            let content = disk::read(&path, MANIFEST_BYTES_MAX)
+                .unwrap_or_else(|error| Content::Damaged(error.to_string()));
+            let what = match content {
                 Content::Missing => continue,
                 Content::Damaged(what) => what,
                 Content::Intact(bytes) => match UntrustedManifest::decode(&bytes) {

@@ -1,15 +1,14 @@
 //! Reads what is left in a node's folder. It needs no key, takes no lock, and repairs nothing.
 
-use super::{CandidateState, Sources};
-use crate::{
-    RecoveryOptions,
-    error::{io_error, store_error},
-    trust::read_genesis,
+use super::{
+    CandidateState, Sources,
+    unreadable::{IntactWal, UnreadableWal},
 };
-use client::{Error, Result};
+use crate::{RecoveryOptions, error::store_error, trust::read_genesis};
+use client::Result;
 use ledger::{
     codec,
-    hash::ChainId,
+    hash::{ChainId, Hash},
     state::legacy::decode_block,
     store::{LogRemains, disk::names, volume},
     transaction::verify_batch,
@@ -22,11 +21,14 @@ use node::{
     runtime::{decode_approvals, read_pictured, salvage_accepted, still_waiting},
     versions,
 };
-use snapshot::store::Inspector;
+use snapshot::store::{Inspector, StoreError};
 use std::{
     fs, io,
     path::{Path, PathBuf},
 };
+
+/// A node votes on the next block, and on one more while it still writes that.
+const VOTES_AHEAD_MAX: u64 = 2;
 
 /// The folder itself if it is a node's, or else the nodes in it.
 pub fn nodes_in(path: &Path) -> Result<Vec<NodeDir>> {
@@ -41,25 +43,29 @@ pub fn nodes_in(path: &Path) -> Result<Vec<NodeDir>> {
         return Ok(vec![NodeDir::new(path)]);
     }
     let mut names = names(path).map_err(store_error)?;
-    names.retain(|name| !name.starts_with('.'));
+    names.retain(|name| !volume::is_foreign(name));
     let nodes = names.iter().map(|name| NodeDir::new(path.join(name)));
     Ok(nodes.filter(is_node).collect())
 }
 
-fn read_if_there(path: &Path) -> Result<Option<Vec<u8>>> {
-    match fs::read(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        read => read
-            .map(Some)
-            .map_err(|error| io_error("cannot read", path, &error)),
-    }
+/// Why `folder` is empty, if the reason may be a volume that is not mounted.
+fn missing_volume(dir: &NodeDir, folder: &Path) -> Option<String> {
+    let is_prepared = folder.is_symlink() || folder.exists();
+    let is_empty = volume::content(folder).is_ok_and(|names| names.is_empty());
+    let error = dir.check_volumes().err()?;
+    (is_prepared && is_empty).then(|| error.to_string())
 }
 
 /// The logs beside a node's own, which ends at `last`, that may have the only copy of a block.
 ///
 /// A damaged log has intact blocks around the damage. A log that a resync has replaced counts only
 /// until the node has caught up with it. None counts that `testnet load` may have abandoned.
-fn logs_set_aside(dir: &NodeDir, last: Height, chain: ChainId) -> Vec<(PathBuf, LogRemains)> {
+fn logs_set_aside(
+    dir: &NodeDir,
+    last: Height,
+    chain: ChainId,
+    unreadable: &mut Vec<String>,
+) -> Vec<(PathBuf, LogRemains)> {
     let loaded_at = dir.load_mark(chain).ok().flatten().map(|mark| mark.time);
     let is_of_other_branch = |log: &LogRemains| {
         (log.first().unwrap_or_default().0..=log.last().unwrap_or_default().0)
@@ -68,9 +74,15 @@ fn logs_set_aside(dir: &NodeDir, last: Height, chain: ChainId) -> Vec<(PathBuf, 
             .map(|newest| newest.block.header)
             .is_some_and(|newest| newest.chain != chain || Some(newest.time) < loaded_at)
     };
-    let open = |word| {
-        let paths = volume::aside_paths(&dir.ledger(), word).into_iter();
-        paths.filter_map(|path| LogRemains::open(&path).ok().map(|log| (path, log)))
+    let mut open = |word| {
+        let mut logs = Vec::new();
+        for path in volume::aside_paths(&dir.ledger(), word) {
+            match LogRemains::open(&path) {
+                Ok(log) => logs.push((path, log)),
+                Err(error) => unreadable.push(error.to_string()),
+            }
+        }
+        logs.into_iter()
     };
     let has_later_block = |log: &LogRemains| log.last() >= log.first().max(Some(last.next()));
     let replaced = open("set-aside").filter(|(_, log)| has_later_block(log));
@@ -79,10 +91,27 @@ fn logs_set_aside(dir: &NodeDir, last: Height, chain: ChainId) -> Vec<(PathBuf, 
 }
 
 impl Sources {
+    /// [`nodes_in`] cannot recognise a testnet's node whose folder this user may not enter.
+    pub(super) fn note_unreadable_nodes(&mut self, path: &Path, found: &[NodeDir]) {
+        let testnet = NodeDir::new(path);
+        if found.contains(&testnet) || !testnet.genesis_file().exists() {
+            return;
+        }
+        for name in volume::content(path).unwrap_or_default() {
+            let dir = NodeDir::new(path.join(&name));
+            if name != "keys"
+                && dir.path().is_dir()
+                && let Err(error) = dir.config_file().try_exists()
+            {
+                self.add_damage(dir.path(), &error);
+            }
+        }
+    }
+
     pub(super) fn add_node(&mut self, dir: &NodeDir, options: &RecoveryOptions) -> Result {
         let name = dir.path().display().to_string();
         versions::check_files(dir).map_err(store_error)?;
-        if dir.process().is_some() {
+        if dir.is_running() {
             self.warnings.push(format!(
                 "the node of {name} is still running, so the old chain may go on"
             ));
@@ -107,22 +136,8 @@ impl Sources {
             }
         };
         // Before the blocks, because a running node moves transactions from here to there.
-        self.add_accepted(dir, &chain, options.to_height.unwrap_or(Height(u64::MAX)))?;
-        if dir.validators().is_dir() {
-            for file in names(&dir.validators()).map_err(store_error)? {
-                let path = dir.validators().join(file);
-                if path.is_dir() {
-                    continue;
-                }
-                match codec::decode::<ValidatorSet>(
-                    &read_if_there(&path)?.unwrap_or_default(),
-                    usize::MAX,
-                ) {
-                    Ok(set) => drop(self.blocks.validators.insert(set.hash(), set)),
-                    Err(error) => self.warnings.push(format!("{}: {error}", path.display())),
-                }
-            }
-        }
+        self.add_accepted(dir, &chain, options.to_height.unwrap_or(Height(u64::MAX)));
+        self.add_validator_sets(&dir.validators());
         for (height, block) in dir.kept_headers() {
             self.headers.entry(height).or_insert(block);
         }
@@ -130,12 +145,33 @@ impl Sources {
         Ok(())
     }
 
+    /// Snapshots and executed blocks stand in for a set that cannot be read.
+    fn add_validator_sets(&mut self, folder: &Path) {
+        let files = volume::content(folder).unwrap_or_else(|error| {
+            self.warnings.push(error.to_string());
+            Vec::new()
+        });
+        let decode = |bytes: Vec<u8>| {
+            codec::decode::<ValidatorSet>(&bytes, usize::MAX).map_err(io::Error::other)
+        };
+        for file in files.iter().filter(|name| name.parse::<Hash>().is_ok()) {
+            let path = folder.join(file);
+            match fs::read(&path).and_then(decode) {
+                Ok(set) => drop(self.blocks.validators.insert(set.hash(), set)),
+                Err(error) => self.warnings.push(format!("{}: {error}", path.display())),
+            }
+        }
+    }
+
     fn add_snapshots(&mut self, dir: &NodeDir, name: &str, options: &RecoveryOptions) -> Result {
         let inspector = Inspector::new(&dir.snapshots());
-        let failed = |error: snapshot::store::StoreError| Error::failed("io", error.to_string());
-        let stored = inspector.manifests().map_err(failed)?;
+        let mut skip = |error: StoreError| {
+            self.warnings.push(error.to_string());
+            Default::default()
+        };
+        let stored = inspector.manifests().unwrap_or_else(&mut skip);
+        let partial = inspector.partial_manifests().unwrap_or_else(skip);
         self.warnings.extend(stored.unreadable);
-        let partial = inspector.partial_manifests().map_err(failed)?;
         // A node that follows only some spaces has no whole state, but knows how far the chain was.
         self.reached = partial
             .manifests
@@ -159,9 +195,9 @@ impl Sources {
     }
 
     /// Adds the transactions that the node had before the block after `last`.
-    fn add_accepted(&mut self, dir: &NodeDir, chain: &ChainId, last: Height) -> Result {
+    fn add_accepted(&mut self, dir: &NodeDir, chain: &ChainId, last: Height) {
         let (records, is_damaged) =
-            salvage_accepted(&read_if_there(&dir.accepted())?.unwrap_or_default());
+            salvage_accepted(&self.read_if_there(&dir.accepted()).unwrap_or_default());
         let claims = still_waiting(records, last)
             .into_iter()
             .map(|(_, claim)| claim);
@@ -182,7 +218,10 @@ impl Sources {
         }
         let early = pictured.into_iter().filter(|(at, _)| *at.start() <= last);
         self.add_waiting(early.map(|(_, transaction)| transaction));
-        match read_if_there(&dir.approvals())?.map(|bytes| decode_approvals(&bytes, chain)) {
+        match self
+            .read_if_there(&dir.approvals())
+            .map(|bytes| decode_approvals(&bytes, chain))
+        {
             Some(Ok(pool)) => {
                 for approval in pool.iter() {
                     self.upgrade_approvals.insert(approval.clone());
@@ -193,7 +232,44 @@ impl Sources {
                 .push(format!("{}: {error}", dir.approvals().display())),
             None => {}
         }
-        Ok(())
+    }
+
+    /// Reads a file of which no other node has a copy.
+    fn read_if_there(&mut self, path: &Path) -> Option<Vec<u8>> {
+        let read = fs::read(path);
+        if let Err(error) = &read
+            && error.kind() != io::ErrorKind::NotFound
+        {
+            self.add_damage(path, error);
+        }
+        read.ok()
+    }
+
+    /// Returns the last block that the node has voted on. Its block log ends at `last`, and
+    /// `is_certain` says that no later block of that log can be lost.
+    fn add_votes(
+        &mut self,
+        dir: &NodeDir,
+        chain: &ChainId,
+        last: Height,
+        is_certain: bool,
+    ) -> Option<Height> {
+        let found = self.votes.read(&dir.wal(), last, chain);
+        let owner = dir.recorded_signer().map(|key| key.address());
+        let reached = last.max(found.voted.unwrap_or_default());
+        if let Some(fault) = found.fault.or_else(|| missing_volume(dir, &dir.wal())) {
+            let by_log = is_certain.then(|| reached.after(VOTES_AHEAD_MAX));
+            self.unreadable.wals.push(UnreadableWal {
+                why: format!("cannot read all of {}: {fault}", dir.wal().display()),
+                owner,
+                lost_up_to: found.lost_up_to.or(by_log),
+            });
+        } else if let Some(owner) = owner.filter(|_| found.exists) {
+            self.unreadable
+                .intact_wals
+                .push(IntactWal { owner, reached });
+        }
+        found.voted
     }
 
     fn add_damage(&mut self, path: &Path, error: &dyn std::fmt::Display) {
@@ -211,31 +287,34 @@ impl Sources {
         match Past::open(&dir.past()) {
             Ok(Some(past)) => self.blocks.add_past(name, past),
             Ok(None) => {}
-            Err(error) => self.add_damage(&dir.past(), &error),
+            Err(error) => {
+                let why = format!("{}: {error}", dir.past().display());
+                self.unreadable.histories.push(why);
+            }
         }
         let ledger = dir.ledger();
-        let (last, damage) = match ledger.is_dir().then(|| LogRemains::open(&ledger)) {
+        let mut last = Height::GENESIS;
+        let mut damage = missing_volume(dir, &ledger);
+        self.unreadable.histories.extend(damage.clone());
+        match (ledger.is_dir() && damage.is_none()).then(|| LogRemains::open(&ledger)) {
             Some(Ok(mut log)) => {
-                let found = (log.last().unwrap_or_default(), log.damaged_end.take());
+                last = log.last().unwrap_or_default();
+                damage = log.damaged_end.take().map(|error| error.to_string());
                 self.blocks.add_log(name, *chain, log);
-                found
             }
-            opened => (Height::GENESIS, opened.and_then(|opened| opened.err())),
-        };
-        for (path, log) in logs_set_aside(dir, last, *chain) {
+            Some(Err(error)) => {
+                damage = Some(error.to_string());
+                self.unreadable.histories.extend(damage.clone());
+            }
+            None => {}
+        }
+        for (path, log) in logs_set_aside(dir, last, *chain, &mut self.unreadable.histories) {
             self.reached = self.reached.max(log.last().unwrap_or_default());
             self.blocks.add_log(&path.to_string_lossy(), *chain, log);
         }
         // The write-ahead log shows how far the node was, also if its block log no longer does.
-        let voted = self
-            .votes
-            .read(&dir.wal(), last, chain)
-            .unwrap_or_else(|error| {
-                self.warnings.push(format!(
-                    "cannot read the write-ahead log of {name}: {error}"
-                ));
-                None
-            });
+        let is_certain = last > Height::GENESIS && damage.is_none();
+        let voted = self.add_votes(dir, chain, last, is_certain);
         self.reached = self
             .reached
             .max(last)
@@ -254,7 +333,10 @@ impl Sources {
                 .completeness
                 .damage
                 .push(format!("{name} may have had more blocks: {error}")),
-            (damage, _) => self.warnings.extend(damage.map(|error| error.to_string())),
+            (damage, _) => {
+                let is_new = |why: &String| !self.unreadable.histories.contains(why);
+                self.warnings.extend(damage.filter(is_new));
+            }
         }
     }
 }

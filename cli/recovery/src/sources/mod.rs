@@ -4,6 +4,7 @@ mod folder;
 mod left_out;
 mod open_votes;
 mod stores;
+mod unreadable;
 
 pub use folder::nodes_in;
 pub use left_out::LeftOut;
@@ -91,6 +92,7 @@ pub struct Sources {
     pub late_backup: Option<(String, Height)>,
     /// If set, a backup gives its oldest snapshot from this height on, and not its newest.
     oldest_from: Option<Height>,
+    unreadable: unreadable::UnreadableParts,
 }
 
 impl Sources {
@@ -158,7 +160,11 @@ impl Sources {
     /// Adds the blocks before the known ones, and those in their holes. Only a parent's hash ties
     /// them to this chain, so the source must have the last block of what it fills.
     fn add_past(&mut self, name: &str) -> Result {
-        let mut earlier = Self::open(&[name.to_owned()], &RecoveryOptions::default(), None)?.blocks;
+        let opened = Self::open(&[name.to_owned()], &RecoveryOptions::default(), None)?;
+        self.unreadable
+            .histories
+            .extend(opened.unreadable.histories);
+        let mut earlier = opened.blocks;
         let (known, snapshot) = (self.blocks.heights(), self.certified.keys().next_back());
         let top = self
             .blocks
@@ -202,6 +208,7 @@ impl Sources {
         nodes
             .iter()
             .try_for_each(|node| self.add_node(node, options))?;
+        self.note_unreadable_nodes(path, &nodes);
         let is_backup = path.join("manifests").is_dir();
         if is_backup {
             self.add_backup(&BackupPlace::Folder(path.to_owned()), options, workspace)?;

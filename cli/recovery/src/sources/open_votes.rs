@@ -10,13 +10,16 @@ use ledger::{
     hash::{Address, BlockHash, ChainId},
     keys::Signature,
     protocol::LEGACY,
-    store::{Wal, disk::names},
+    store::{
+        Wal, WalEntry,
+        wal::{FILE_NAMES, WalRemains},
+    },
     transaction::VerifiedTransaction,
     units::{Height, Round},
     validators::ValidatorSet,
 };
 use node::replica::message::{SignedVote, WalRecord};
-use std::{collections::BTreeMap, error::Error, fs, path::Path};
+use std::{collections::BTreeMap, error::Error, fs::File, io, path::Path};
 
 /// The number of the variant `WalRecord::Block`.
 const BLOCK_TAG: u32 = 2;
@@ -27,52 +30,99 @@ pub struct OpenVotes {
     precommits: BTreeMap<(Height, Round, BlockHash), BTreeMap<Address, Signature>>,
 }
 
-impl OpenVotes {
-    /// Adds a log's records from a height on. Returns the height of the last block in them.
-    pub(super) fn read(
-        &mut self,
-        dir: &Path,
-        from: Height,
-        chain: &ChainId,
-    ) -> Result<Option<Height>, Box<dyn Error>> {
-        if !dir.is_dir() {
-            return Ok(None);
-        }
-        // Opening a log cuts off its torn tail, so a copy is opened.
-        let copy = tempfile::tempdir()?;
-        for name in names(dir)? {
-            std::io::copy(
-                &mut fs::File::open(dir.join(&name))?,
-                &mut fs::File::create(copy.path().join(name))?,
-            )?;
-        }
-        let mut last = None;
-        for entry in Wal::open(copy.path(), from)?
-            .into_iter()
-            .flat_map(|opened| opened.entries)
+/// What reading one write-ahead log has shown.
+#[derive(Default)]
+pub(super) struct WalFindings {
+    pub exists: bool,
+    /// The height of the last block in it.
+    pub voted: Option<Height>,
+    /// Why some records could not be read.
+    pub fault: Option<String>,
+    /// The highest height that such a record can have, if that is known.
+    pub lost_up_to: Option<Height>,
+}
+
+/// Copies as much as can be read, and only the log's own files.
+fn copy_wal(from: &Path, to: &Path) -> io::Result<()> {
+    let mut result = Ok(());
+    for name in FILE_NAMES {
+        let copy = |mut file: File| io::copy(&mut file, &mut File::create(to.join(name))?);
+        if let Err(error) = File::open(from.join(name)).and_then(copy)
+            && error.kind() != io::ErrorKind::NotFound
         {
+            result = Err(error);
+        }
+    }
+    result
+}
+
+/// The intact entries from a height on. Opening a log cuts off its torn tail, so this opens a copy.
+fn read_entries(dir: &Path, from: Height, found: &mut WalFindings) -> io::Result<Vec<WalEntry>> {
+    let copy = tempfile::tempdir()?;
+    let copied = copy_wal(dir, copy.path());
+    // First, because what looks like a torn tail can have intact records after it.
+    let remains = WalRemains::read(copy.path(), from).unwrap_or_default();
+    match copied.map(|()| Wal::open(copy.path(), Height(u64::MAX))) {
+        Ok(Ok(opened)) => found.exists = opened.is_some(),
+        Ok(Err(error)) => {
+            let copy_name = copy.path().to_string_lossy();
+            found.fault = Some(
+                error
+                    .to_string()
+                    .replace(&*copy_name, &dir.to_string_lossy()),
+            );
+            found.lost_up_to = remains.lost_up_to;
+        }
+        Err(error) => found.fault = Some(error.to_string()),
+    }
+    Ok(remains.entries)
+}
+
+impl OpenVotes {
+    /// Adds a log's intact records from a height on.
+    pub(super) fn read(&mut self, dir: &Path, from: Height, chain: &ChainId) -> WalFindings {
+        let mut found = WalFindings::default();
+        let entries = read_entries(dir, from, &mut found).unwrap_or_else(|error| {
+            found.fault = Some(format!("cannot make a temporary copy: {error}"));
+            Vec::new()
+        });
+        for entry in entries {
             if let Ok((BLOCK_TAG, header)) = codec::decode_first::<(u32, Header)>(&entry.payload) {
-                last = last.max(Some(header.height).filter(|height| *height == entry.height));
+                if header.height == entry.height {
+                    found.voted = found.voted.max(Some(header.height));
+                }
                 if header.protocol_version == LEGACY {
                     continue;
                 }
             }
-            match codec::decode_unchecked(&entry.payload, usize::MAX)? {
-                WalRecord::Block(block) => self.add_block(block.verify_transactions(chain)?),
-                WalRecord::Vote(SignedVote { vote, signature })
-                    if vote.kind == VoteKind::Precommit =>
-                {
-                    if let Some(block) = vote.block {
-                        self.precommits
-                            .entry((vote.height, vote.round, block))
-                            .or_default()
-                            .insert(vote.validator, signature);
-                    }
-                }
-                _ => {}
+            if let Err(error) = self.add_record(&entry.payload, chain) {
+                found.fault = Some(error.to_string());
+                found.lost_up_to = None;
             }
         }
-        Ok(last)
+        found
+    }
+
+    fn add_record(&mut self, payload: &[u8], chain: &ChainId) -> Result<(), Box<dyn Error>> {
+        match codec::decode_unchecked(payload, usize::MAX)? {
+            WalRecord::Block(block) => self.add_block(block.verify_transactions(chain)?),
+            WalRecord::Vote(SignedVote { vote, signature }) if vote.kind == VoteKind::Precommit => {
+                if let Some(block) = vote.block {
+                    self.precommits
+                        .entry((vote.height, vote.round, block))
+                        .or_default()
+                        .insert(vote.validator, signature);
+                }
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    pub(super) fn has_precommitted(&self, validator: &Address, at: Height) -> bool {
+        self.precommits
+            .iter()
+            .any(|((height, ..), votes)| *height == at && votes.contains_key(validator))
     }
 
     fn add_block(&mut self, block: Block) {

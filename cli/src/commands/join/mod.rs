@@ -4,6 +4,7 @@
 
 pub mod invite;
 mod line;
+mod recall;
 mod syncing;
 
 use super::{
@@ -26,13 +27,12 @@ use crate::{
 use clap::Args;
 use ledger::{
     keys::PublicKey,
-    light::Checkpoint,
     store::disk::{remove_file, write_atomic},
 };
 use node::{
     config::{Config, NodeDir, read_genesis},
     past::Past,
-    runtime::bootstrap::{self, BootstrapError, BootstrapEvent, Invitation},
+    runtime::bootstrap::{self, BootstrapError, BootstrapEvent, Bootstrapped, Invitation},
 };
 use serde_json::json;
 
@@ -46,8 +46,8 @@ pub struct JoinArgs {
     pub line: String,
     #[command(flatten)]
     pub init: InitArgs,
-    /// Let the node download the blocks before its snapshot in the background
-    #[arg(long, conflicts_with_all = ["keep_bytes", "keep_blocks"])]
+    /// Let the node download the blocks before its snapshot in the background, up to --keep-bytes and --keep-blocks
+    #[arg(long)]
     pub backfill: bool,
 }
 
@@ -59,23 +59,38 @@ pub fn run(context: &Context, args: &JoinArgs) -> Result {
         ));
     }
     let dir = init::folder(context)?;
-    let config = prepare_folder(context, args, &dir, &invitation)?;
+    let mut config = prepare_folder(context, args, &dir, &invitation)?;
     let work = UnfinishedWork {
         message: format!("{} has not joined yet", config.name),
         help: AGAIN.into(),
         ..UnfinishedWork::default()
     };
     interrupt::set_unfinished("join", work);
+    let listen =
+        |config: &Config| node::runtime::listen(config).map_err(|error| syncing::failed(&error));
+    let recalls = recall::is_pending(&dir);
     // Before the wait for approvals, which should not end with a port that is taken.
-    let http = node::runtime::listen(&config).map_err(|error| syncing::failed(&error))?;
+    let http = (!recalls).then(|| listen(&config)).transpose()?;
     let key = dir.key()?.public_key();
-    let trusted = visit_peers(context.out, &dir, (&config, key), &invitation)?;
+    let learnt = visit_peers(context.out, &dir, (&config, key), &invitation)?;
     if args.init.key.is_some() {
         // Without this key, which is no secret, the folder can take the right one.
         saved_key::refuse_public(&dir.key()?, &dir.genesis()?)
             .inspect_err(|_| drop(remove_file(&dir.key_file())))?;
     }
-    let status = syncing::run(context.out, &dir, &http, trusted)?;
+    if recalls {
+        config = recall::settings(
+            context,
+            &args.init,
+            &dir,
+            &config,
+            learnt.own_record.as_ref(),
+        )?;
+        dir.write_config(&config)?;
+        write_atomic(&dir.joining_file(), b"")?;
+    }
+    let http = http.map_or_else(|| listen(&config), Ok)?;
+    let status = syncing::run(context.out, &dir, &http, learnt.trusted)?;
     if dir.joining_file().exists() {
         remove_file(&dir.joining_file())?;
     }
@@ -150,10 +165,13 @@ fn prepare_folder(
     )?;
     let whole = interrupt::postpone();
     init::all_or_nothing(dir, || {
+        if before.is_none() && saved.is_some() {
+            write_atomic(&dir.joining_file(), recall::PENDING)?;
+        }
         if before.as_ref() != Some(&config) {
             dir.write_config(&config)?;
         }
-        if !dir.genesis_file().exists() {
+        if !dir.genesis_file().exists() && !recall::is_pending(dir) {
             write_atomic(&dir.joining_file(), b"")?;
         }
         match &saved {
@@ -186,7 +204,7 @@ fn refuse_taken(
     if has_genesis && dir.genesis()?.chain_id() != invitation.chain_id {
         return Err(taken("already contains the genesis of another chain"));
     }
-    if dir.process().is_some() {
+    if dir.is_running() {
         return Err(taken("has a node that is running, or joining"));
     }
     let has_joined = has_genesis && !dir.joining_file().exists();
@@ -214,7 +232,7 @@ fn visit_peers(
     dir: &NodeDir,
     (config, key): (&Config, PublicKey),
     invitation: &Invitation,
-) -> Result<Checkpoint> {
+) -> Result<Bootstrapped> {
     let (bar, name) = (progress_bar(out), &config.name);
     bar.set_message(format!("{name}: asking the peers"));
     let on_event = |event| match event {
@@ -233,9 +251,10 @@ fn visit_peers(
             bar.set_position(done);
         }
     };
-    let trusted = bootstrap::run(dir, config, invitation, &on_event);
+    let recalled = recall::is_pending(dir).then_some(key);
+    let learnt = bootstrap::run(dir, config, invitation, recalled, &on_event);
     bar.finish_and_clear();
-    trusted.map_err(|error| match &error {
+    learnt.map_err(|error| match &error {
         BootstrapError::OtherChain if dir.genesis_file().exists() => outdated(&error.to_string())
             .help("this folder is of the old chain: get a new line from `tintype invite`, and join with another --dir"),
         BootstrapError::OtherChain | BootstrapError::NoTrustedBlock(_) => {
@@ -245,9 +264,9 @@ fn visit_peers(
             "{error}, at {}",
             config.p2p.peers.join(", ")
         ))
-        .help(format!(
-            "check the firewall, or add --peer HOST:PORT; if the nodes have moved, {NEW_LINE}"
-        )),
+        .help(node::directory::ip_version_mismatch(config).unwrap_or_else(|| {
+            format!("check the firewall, or add --peer HOST:PORT; if the nodes have moved, {NEW_LINE}")
+        })),
         BootstrapError::NoGenesis => Failure::unreachable(error.to_string()).help(
             "older programs do not send it: copy genesis.json from a node, and add --genesis FILE",
         ),

@@ -9,8 +9,11 @@ use crate::{
     nodes::credentials,
     testnet::Testnet,
 };
-use ledger::{genesis::Genesis, store::disk};
-use node::config::{NodeDir, read_genesis, read_tokens};
+use ledger::{
+    genesis::Genesis,
+    store::{disk, volume},
+};
+use node::config::{NodeDir, is_name, read_genesis, read_tokens};
 use std::{fs, path::Path};
 
 /// The accounts' names in the genesis of the chain that `new` continues, and beside that file.
@@ -57,6 +60,9 @@ pub fn copy_secrets(old: &NodeDir, new: &NodeDir) -> Result<String> {
     disk::create_dir(&to)?;
     let mut left = Vec::new();
     for name in disk::names(&from)? {
+        if volume::is_foreign(&name) && !is_name(&name) {
+            continue;
+        }
         let (file, copy) = (from.join(&name), to.join(&name));
         if file.is_file() && !copy.exists() {
             copy_key(&file, &copy).map_err(|error| Failure::io("cannot copy", &file, &error))?;

@@ -101,11 +101,22 @@ pub fn run(context: &Context, args: &RestoreArgs, label: &str) -> Result {
     let key_file = host.key.clone().unwrap_or_else(|| dir.key_file());
     let (key, name) = host.own_key(&key_file)?;
     let beside_key = NodeDir::new(key_file.parent().unwrap_or(Path::new(".")));
-    let config = earlier_config([&dir, &beside_key])?.unwrap_or_else(|| host_config(name));
+    let earlier = earlier_config([&dir, &beside_key])?;
+    let has_defaults = earlier.is_none();
+    let config = earlier.unwrap_or_else(|| host_config(name));
     let config = host.settings.over(config, context.out)?;
     let remotes = host.earlier_remotes([&dir, &beside_key])?;
     let mut keys = String::new();
-    let complete = |genesis: &Genesis, report: &mut _| {
+    let complete = |genesis: &Genesis, report: &mut RestoreReport| {
+        if config.p2p.peers.is_empty() && host.validator.len() > 1 {
+            let why = format!(
+                "this node has no peer to dial, so it waits until another validator dials it. Unless \
+                 one does, set `peers = [\"/ip4/IP/tcp/PORT\"]` in {} to their addresses",
+                dir.config_file().display()
+            );
+            context.out.note(&format!("warning: {why}"));
+            report.warnings.push(why);
+        }
         let mark = std::fs::read_to_string(beside_key.replaced()).unwrap_or_default();
         let is_repeat = mark.contains(&genesis.chain_id().to_string());
         if is_repeat {
@@ -131,6 +142,13 @@ pub fn run(context: &Context, args: &RestoreArgs, label: &str) -> Result {
         complete,
     )?;
     context.out.note(&keys);
+    if has_defaults {
+        context.out.note(&format!(
+            "There is no tintype.toml beside the key, so {} has only your options. The API listens on {}.",
+            dir.config_file().display(),
+            config.http.address
+        ));
+    }
     let signer = match config.signer {
         Some(_) => " Give the signer the new genesis.json, and restart it.",
         None => "",

@@ -52,7 +52,7 @@ impl KeepArgs {
         given
     }
 
-    /// Writes the given limits into the configuration of all nodes, or of none if one backfills.
+    /// Writes the given limits into the configuration of all nodes, or of none if one is invalid.
     pub fn apply(self, out: Output, members: &[Member]) -> Result {
         if self.retention(out).keeps_all() {
             return Ok(());
@@ -92,7 +92,7 @@ mod tests {
     use node::config::Sync;
 
     #[test]
-    fn limits_reach_all_nodes_of_a_testnet_or_none() {
+    fn limits_reach_all_nodes_of_a_testnet() {
         let folder = tempfile::tempdir().unwrap();
         let testnet = Testnet::at(folder.path());
         ensure(&testnet, &Plan::default()).unwrap();
@@ -119,13 +119,8 @@ mod tests {
             ..Sync::default()
         };
         add_node(&testnet, None, backfill, Retention::default()).unwrap();
-        assert!(
-            apply(None, Some(30))
-                .unwrap_err()
-                .message
-                .contains("backfill")
-        );
-        assert_eq!(shared_retention(&members), shared);
+        apply(None, Some(30)).unwrap();
+        assert_eq!(shared_retention(&members).keep_blocks, Some(30));
         assert!(shared_retention(&testnet.members().unwrap()).keeps_all());
         parse_size("0 GB").unwrap_err();
     }

@@ -2,7 +2,8 @@
 //!
 //! A *fixed* folder is a mount point or a symbolic link. It cannot be renamed or removed without
 //! losing the volume, and no file can be renamed into or out of it. So only its content changes,
-//! and what is set aside stays inside it.
+//! and what is set aside stays inside it. A copy of a volume counts as fixed if it contains
+//! `lost+found`, which only root may be able to remove.
 
 use super::{Result, disk, error::IoContext};
 use std::{
@@ -16,6 +17,24 @@ use std::{
 pub const ID_FILE: &str = "volume-id";
 /// The folder that file systems have at their root, which only root can read.
 pub const LOST_AND_FOUND: &str = "lost+found";
+/// What file systems, file servers and desktops add to folders, besides hidden files.
+const FOREIGN_NAMES: [&str; 8] = [
+    LOST_AND_FOUND,
+    "Thumbs.db",
+    "desktop.ini",
+    "$RECYCLE.BIN",
+    "System Volume Information",
+    "@eaDir",
+    "#recycle",
+    "#snapshot",
+];
+
+/// Whether other software adds entries of this name, such as `.DS_Store`. No store has hidden files.
+///
+/// This is for code that handles a folder as a whole. A reader looks only for the names it knows.
+pub fn is_foreign(name: &str) -> bool {
+    name.starts_with('.') || FOREIGN_NAMES.contains(&name)
+}
 
 /// Whether `dir` is on another mount than the folder that contains its name.
 pub fn is_mounted(dir: &Path) -> bool {
@@ -33,7 +52,7 @@ pub fn is_mounted(dir: &Path) -> bool {
 }
 
 pub fn is_fixed(dir: &Path) -> bool {
-    (dir.is_symlink() && !dir.is_file()) || is_mounted(dir)
+    (dir.is_symlink() && !dir.is_file()) || is_mounted(dir) || dir.join(LOST_AND_FOUND).is_dir()
 }
 
 /// Whether this is the name of something that was set aside, such as `ledger.damaged-1`.
@@ -48,7 +67,7 @@ pub fn content(dir: &Path) -> Result<Vec<String>> {
         return Ok(Vec::new());
     }
     let mut names = disk::names(dir)?;
-    names.retain(|name| name != ID_FILE && name != LOST_AND_FOUND && !is_set_aside(name));
+    names.retain(|name| name != ID_FILE && !is_foreign(name) && !is_set_aside(name));
     Ok(names)
 }
 
@@ -71,13 +90,14 @@ pub fn aside_path(dir: &Path, word: &str) -> Result<PathBuf> {
 /// The folders that [`aside_path`] has named with this word.
 pub fn aside_paths(dir: &Path, word: &str) -> Vec<PathBuf> {
     let start = format!("{}.{word}-", dir.file_name().unwrap_or_default().display());
-    let folder = match is_fixed(dir) {
-        true => dir,
-        false => disk::parent_of(dir),
-    };
-    let mut names = disk::names(folder).unwrap_or_default();
-    names.retain(|name| name.starts_with(&start) && is_set_aside(name));
-    names.iter().map(|name| folder.join(name)).collect()
+    let mut paths = Vec::new();
+    // The folder may have been moved onto a volume since, or copied from one.
+    for folder in [disk::parent_of(dir), dir] {
+        let mut names = disk::names(folder).unwrap_or_default();
+        names.retain(|name| name.starts_with(&start) && is_set_aside(name));
+        paths.extend(names.iter().map(|name| folder.join(name)));
+    }
+    paths
 }
 
 /// Moves all files of `dir` to [`aside_path`], durably, and returns that path.

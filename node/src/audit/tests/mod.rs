@@ -140,7 +140,7 @@ fn a_snapshot_taken_during_the_audit_causes_no_fault() {
     before.blocks.truncate(39);
     before.write(&dir, 1);
     chain.snapshot(&dir, BLOCKS);
-    let slow = dir.snapshots().join("manifests").join("slow");
+    let slow = dir.snapshots().join("manifests").join("0".repeat(64));
     let made = std::process::Command::new("mkfifo").arg(&slow).status();
     assert!(made.unwrap().success());
     let audit = std::thread::spawn({

@@ -131,6 +131,10 @@ impl Visit<'_> {
             let report = |done| (self.on_event)(BootstrapEvent::Past { done, total });
             result = offer.receive(genesis, &mut blocks, &unfinished, &report);
             if result.is_ok() {
+                // A file such as `.DS_Store` would make the rename fail.
+                if !folder.is_symlink() {
+                    remove_dir(folder).map_err(io::Error::other)?;
+                }
                 let published =
                     rename(&unfinished, folder).and_then(|()| fsync_dir(&folder.join("..")));
                 return published.map_err(io::Error::other);

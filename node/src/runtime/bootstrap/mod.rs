@@ -6,18 +6,22 @@
 //! genesis, and its block the snapshot. Only its peers are asked for [the past](crate::past).
 
 mod files;
+mod own_record;
 
 use super::{
     NodeError, async_runtime,
     sync::trust::{follow_peer, has_expired, light_block},
 };
-use crate::config::{Config, NodeDir};
+use crate::{
+    config::{Config, NodeDir},
+    directory::NodeRecord,
+};
 use futures_util::future::join_all;
 use ledger::{
     hash::{BlockHash, ChainId, ValidatorSetHash},
     keys::PublicKey,
     light::{Checkpoint, TrustRoot, TrustedHeader},
-    store::disk::write_atomic,
+    store::{disk::write_atomic, volume},
     units::{Height, TimestampMs},
 };
 use p2p::{Event, Network, Peer, PeerInfo, Request, Response};
@@ -89,14 +93,23 @@ struct Visit<'a> {
     on_event: &'a dyn Fn(BootstrapEvent),
 }
 
-/// Fetches what the folder lacks. Returns the block that its node should trust. The wait for an
-/// approval has no limit.
+/// What a joining node has learnt from its peers.
+pub struct Bootstrapped {
+    /// The block that the node should trust.
+    pub trusted: Checkpoint,
+    /// What the node had said of itself before it lost its folder.
+    pub own_record: Option<NodeRecord>,
+}
+
+/// Fetches what the folder lacks, and with `recalled` the record that this key has signed earlier.
+/// The wait for an approval has no limit.
 pub fn run(
     dir: &NodeDir,
     config: &Config,
     invitation: &Invitation,
+    recalled: Option<PublicKey>,
     on_event: &dyn Fn(BootstrapEvent),
-) -> Result<Checkpoint, BootstrapError> {
+) -> Result<Bootstrapped, BootstrapError> {
     let mut settings = p2p::Config::new(dir.key().map_err(NodeError::from)?, invitation.chain_id);
     settings.peers = config
         .p2p
@@ -124,9 +137,12 @@ pub fn run(
         on_event,
     };
     visit.await_admission(&met_other_chain)?;
-    let trusted = visit.fetch_into(dir);
+    let learnt = visit.fetch_into(dir).map(|trusted| Bootstrapped {
+        trusted,
+        own_record: recalled.and_then(|key| visit.record_of(key)),
+    });
     visit.runtime.block_on(visit.network.stop());
-    trusted
+    learnt
 }
 
 impl Visit<'_> {
@@ -162,7 +178,9 @@ impl Visit<'_> {
                 .patiently(|| self.genesis())
                 .ok_or(BootstrapError::NoGenesis)?,
         };
-        let has_past = std::fs::read_dir(dir.past()).is_ok_and(|mut all| all.next().is_some());
+        let has_past = !volume::content(&dir.past())
+            .map_err(NodeError::from)?
+            .is_empty();
         let fetches_past = genesis.continues.is_some() && !has_past;
         if fetches_past {
             self.fetch_past(&genesis, &dir.past())

@@ -134,6 +134,7 @@ impl OpenNode {
         let services = Arc::new(Services {
             spaces,
             backfills: config.sync.backfill,
+            has_backfilled: AtomicBool::new(false),
             replica,
             network: network.clone(),
             faults,
@@ -212,19 +213,21 @@ impl OpenNode {
         self.publish_start(&mut start);
         drop(replica_starts);
 
+        let pruning = self.start_pruning()?;
         let (end_backfill, backfill_ended) = watch::channel(false);
         let backfill = self.config.sync.backfill;
         let backfill = backfill
             .then(|| {
-                backfill::start(
-                    Arc::clone(services),
-                    self.journal.prepender(),
-                    backfill_ended,
-                )
+                let store = backfill::BackfillStore {
+                    dir: self.dir.clone(),
+                    prepender: self.journal.prepender(),
+                    limits: self.config.ledger,
+                    pruning: Arc::clone(&pruning.shared),
+                };
+                backfill::start(Arc::clone(services), store, backfill_ended)
             })
             .transpose()
             .map_err(NodeError::os("cannot start the backfill thread"))?;
-        let pruning = self.start_pruning()?;
         let stop = Arc::new(AtomicBool::new(false));
         let (sync, peers) = (self.config.sync.clone(), self.config.p2p.peers.len());
         let catch_up = catch_up::while_running(services, &sync, peers, stopping.clone());
@@ -253,6 +256,7 @@ impl OpenNode {
         let segments = pruning::segment_limits(limits);
         let pruning = Pruning {
             limits,
+            has_pruned: false,
             log: self.journal.pruner(segments),
             movements: self.services.chain.movements.pruner(segments),
             chain: Arc::clone(&self.services.chain),
@@ -389,8 +393,7 @@ fn open_absence(dir: &NodeDir, id: &Identity, chain: &ChainView, jobs: &Jobs) ->
 fn backfills(dir: &NodeDir, config: &Config, genesis: &Genesis) -> bool {
     // Such a chain can only be joined by a snapshot, and this mode asks for every block.
     let needs_all = genesis.continues.is_some() && config.sync.mode == SyncMode::Blocks;
-    // Pruning would remove what a backfill fetches.
-    (config.sync.backfill || needs_all || dir.hole().exists()) && config.ledger.keeps_all()
+    config.sync.backfill || needs_all || dir.hole().exists()
 }
 
 /// A node can run without the past, so damage to it does not prevent the start.

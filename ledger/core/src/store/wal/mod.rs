@@ -11,7 +11,10 @@
 //! The WAL does not interpret its entries: they are bytes with a height. A file that is shorter than before is damaged, not torn
 //! (`synced_length`), and its node must not sign either.
 
+mod remains;
 mod synced_length;
+
+pub use remains::WalRemains;
 
 use super::error::{IoContext, StoreError};
 use super::format::{FileHeader, FileKind, RecordHeader, RecordKind};
@@ -26,6 +29,8 @@ use synced_length::SyncedLength;
 /// The size at which the WAL is rewritten without the entries that are no longer needed. A start reads all of it.
 pub const WAL_BYTES_MAX: u64 = 8 << 20;
 pub(super) const NAME: &str = "promises";
+/// The files of a WAL. Copied in this order while it grows, the copy does not look truncated.
+pub const FILE_NAMES: [&str; 2] = [synced_length::NAME, NAME];
 
 const NEVER_SIGNED: u8 = 0;
 const SIGNED_UP_TO: u8 = 1;

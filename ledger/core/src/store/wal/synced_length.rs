@@ -15,7 +15,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-const NAME: &str = "synced";
+pub(super) const NAME: &str = "synced";
 const FILE_BYTES: usize = 20;
 
 #[derive(Debug)]

@@ -3,6 +3,9 @@
 //! [`plan`] chooses the segments. First their headers that light clients need are kept, then the
 //! segments go, and then the movements and the partitions of the indexes. A crash after any step leaves only more
 //! than is needed, and the next round removes that.
+//!
+//! A backfill changes the same end of the log and the indexes. So on a node with a limit, it locks
+//! [`Pruning`] for each write, as this thread does for each round.
 
 mod plan;
 
@@ -12,6 +15,7 @@ use crate::{
     config::Retention,
     runtime::{
         chain_view::ChainView,
+        lock,
         monitoring::jobs::{Job, Jobs},
         snapshots::SnapshotService,
         threads::background,
@@ -25,7 +29,7 @@ use plan::{Needed, Stored};
 use std::{
     io,
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicBool, Ordering},
     },
     thread::{self, JoinHandle},
@@ -45,10 +49,13 @@ pub struct Pruning {
     pub chain: Arc<ChainView>,
     pub snapshots: Arc<SnapshotService>,
     pub jobs: Jobs,
+    /// Whether a segment was removed since the node started.
+    pub has_pruned: bool,
 }
 
 /// Dropping this stops the thread, and waits for it.
 pub struct PruningThread {
+    pub shared: Arc<Mutex<Pruning>>,
     stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
 }
@@ -66,41 +73,61 @@ impl Drop for PruningThread {
 impl Pruning {
     pub fn start(self) -> io::Result<PruningThread> {
         let stop = Arc::new(AtomicBool::new(false));
-        let (jobs, stopped) = (self.jobs.clone(), Arc::clone(&stop));
-        let thread = Some(jobs.spawn("pruning", move || self.run(&stopped))?);
-        Ok(PruningThread { stop, thread })
+        let stopped = Arc::clone(&stop);
+        let jobs = self.jobs.clone();
+        let shared = Arc::new(Mutex::new(self));
+        let pruning = Arc::clone(&shared);
+        let run = move || {
+            background::lower_priority(NICENESS);
+            let mut next_merge = Instant::now();
+            while !stopped.load(Ordering::Relaxed) {
+                lock(&pruning).run_round(&mut next_merge, &stopped);
+                thread::park_timeout(INTERVAL);
+            }
+        };
+        let thread = Some(jobs.spawn("pruning", run)?);
+        Ok(PruningThread {
+            shared,
+            stop,
+            thread,
+        })
     }
 
-    fn run(mut self, stop: &AtomicBool) {
-        background::lower_priority(NICENESS);
-        let mut next_merge = Instant::now();
-        while !stop.load(Ordering::Relaxed) {
-            if !self.limits.keeps_all() {
-                let pruned = self.prune(stop);
-                self.jobs.report(Job::Prune, pruned);
+    fn run_round(&mut self, next_merge: &mut Instant, stop: &AtomicBool) {
+        if !self.limits.keeps_all() {
+            let pruned = self.prune(stop);
+            self.jobs.report(Job::Prune, pruned);
+        }
+        if Instant::now() >= *next_merge {
+            let merged = self.jobs.record(Job::MergeIndexes, self.merge(stop));
+            let repaired = self
+                .jobs
+                .record(Job::RepairIndex, self.chain.repair_index(stop));
+            if merged.is_err() || repaired.is_err() {
+                *next_merge = Instant::now() + RETRY_AFTER;
             }
-            if Instant::now() >= next_merge {
-                let merged = self.jobs.record(Job::MergeIndexes, self.merge(stop));
-                let repaired = self
-                    .jobs
-                    .record(Job::RepairIndex, self.chain.repair_index(stop));
-                if merged.is_err() || repaired.is_err() {
-                    next_merge = Instant::now() + RETRY_AFTER;
-                }
-            }
-            thread::park_timeout(INTERVAL);
         }
     }
 
-    fn prune(&mut self, stop: &AtomicBool) -> Result<(), StoreError> {
+    /// Whether the limits allow another segment of older blocks.
+    pub fn has_room(&self) -> Result<bool, StoreError> {
+        let first = self.chain.first_block().unwrap_or_default();
+        Ok(!self.has_pruned && self.stored()?.has_room_below(first, self.limits))
+    }
+
+    fn stored(&self) -> Result<Stored, StoreError> {
         let (segments, log_bytes) = self.log.segments();
         let index_bytes = self.chain.indexes().map(|index| index.bytes());
-        let stored = Stored {
+        Ok(Stored {
             segments,
             log_bytes,
             index_bytes: index_bytes.sum::<Result<u64, _>>()? + self.movements.segments().1,
             latest: self.chain.latest(),
-        };
+        })
+    }
+
+    fn prune(&mut self, stop: &AtomicBool) -> Result<(), StoreError> {
+        let stored = self.stored()?;
         let leased = self.snapshots.oldest_height();
         let fetched = self.chain.fetched_blocks.lowest(Instant::now());
         let needed = Needed {
@@ -119,6 +146,7 @@ impl Pruning {
         for segment in segments.take_while(|_| !stop.load(Ordering::Relaxed)) {
             let last = segment.end.previous().unwrap_or_default();
             self.chain.keep_headers(segment.first..=last)?;
+            self.has_pruned = true;
             self.log.remove_below(segment.end)?;
             tracing::debug!(earliest = %segment.end, bytes = segment.bytes, "pruned old blocks");
         }

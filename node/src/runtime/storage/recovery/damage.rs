@@ -30,6 +30,14 @@ impl Hole {
         serde_json::from_slice(&fs::read(dir.hole()).ok()?).ok()
     }
 
+    /// Forgets a hole up to the block `latest`, once the node has all older blocks that it keeps.
+    pub fn accept(dir: &NodeDir, latest: Height) -> Result<(), StoreError> {
+        if Self::read(dir).is_some_and(|hole| hole.damaged <= latest) {
+            disk::remove_file(&dir.hole())?;
+        }
+        Ok(())
+    }
+
     /// Reports the hole until the log begins at `first` again, or the operator deletes the file.
     pub fn check(dir: &NodeDir, first: Option<Height>, jobs: &Jobs) {
         match Self::read(dir) {

@@ -5,6 +5,9 @@
 //! and indexes the blocks. A whole segment is added before the log's first block at once ([`ledger::store::prepend`]), and then to the
 //! index. A crash loses only the blocks that were not yet written.
 //!
+//! With a limit under `[ledger]`, the backfill ends when the log has reached it. So no block is
+//! fetched and pruned in turns.
+//!
 //! # Costs for others
 //! The thread has the lowest priority. It requests nothing while this node is behind the chain. Only one request is open at a time. After
 //! each request the thread pauses for as long as fetching, verifying and writing took.
@@ -14,10 +17,18 @@ mod tests;
 
 mod plan;
 
-use crate::runtime::{
-    monitoring::jobs::Job,
-    services::{Services, download_deadline::DownloadDeadline},
-    threads::background,
+use crate::{
+    config::{NodeDir, Retention},
+    runtime::{
+        lock,
+        monitoring::jobs::Job,
+        services::{Services, download_deadline::DownloadDeadline},
+        storage::{
+            pruning::{Pruning, segment_limits},
+            recovery::damage::Hole,
+        },
+        threads::background,
+    },
 };
 use ledger::{
     block::CommittedBlock,
@@ -27,7 +38,7 @@ use ledger::{
 use p2p::{Fault, Peer, Request, Response};
 use plan::{BackfillPlan, BackfillStep, BlockRequest, PeerBlocks};
 use std::{
-    sync::Arc,
+    sync::{Arc, Mutex, atomic::Ordering},
     thread::JoinHandle,
     time::{Duration, Instant},
 };
@@ -41,16 +52,24 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// The lowest priority: threads that vote, execute or answer clients go first.
 const NICENESS: i32 = 19;
 
-/// Starts the thread. It ends when the first block is here, or soon after `stopping` becomes true.
+/// Where the fetched blocks go.
+pub struct BackfillStore {
+    pub dir: NodeDir,
+    pub prepender: Prepender,
+    pub limits: Retention,
+    pub pruning: Arc<Mutex<Pruning>>,
+}
+
+/// Starts the thread. It ends at the first block or the limit, or soon after `stopping` is true.
 pub fn start(
     services: Arc<Services>,
-    prepender: Prepender,
+    store: BackfillStore,
     stopping: watch::Receiver<bool>,
 ) -> std::io::Result<JoinHandle<()>> {
     let (jobs, results) = (services.jobs.clone(), services.jobs.clone());
     let backfill = Backfill {
         services,
-        prepender,
+        store,
         stopping,
         tokio: Tokio::current(),
     };
@@ -62,7 +81,7 @@ pub fn start(
 
 struct Backfill {
     services: Arc<Services>,
-    prepender: Prepender,
+    store: BackfillStore,
     stopping: watch::Receiver<bool>,
     tokio: Tokio,
 }
@@ -72,6 +91,8 @@ impl Backfill {
         let Some(mut plan) = self.create_plan()? else {
             return Ok(());
         };
+        plan.limit_segments(segment_limits(self.store.limits));
+        let pruning = Arc::clone(&self.store.pruning);
         loop {
             if self.is_behind() {
                 if self.stops_within(POLL_INTERVAL) {
@@ -79,10 +100,24 @@ impl Backfill {
                 }
                 continue;
             }
+            // Without a limit nothing is pruned, and a long merge need not delay this thread.
+            let paused = (!self.store.limits.keeps_all()).then(|| lock(&pruning));
+            if let Some(pruning) = &paused
+                && !pruning.has_room()?
+            {
+                tracing::info!("this node has as many older blocks as its limit allows");
+                self.services.has_backfilled.store(true, Ordering::Relaxed);
+                return Hole::accept(&self.store.dir, self.services.chain.latest());
+            }
             let begun = Instant::now();
-            match plan.next(begun, &self.peers()) {
+            let step = plan.next(begun, &self.peers());
+            if step == BackfillStep::Write {
+                self.write(&mut plan)?;
+            }
+            drop(paused);
+            match step {
                 BackfillStep::Request(block_request) => self.ask(&mut plan, block_request),
-                BackfillStep::Write => self.write(&mut plan)?,
+                BackfillStep::Write => {}
                 BackfillStep::Wait => {
                     if self.stops_within(POLL_INTERVAL) {
                         return Ok(());
@@ -90,7 +125,9 @@ impl Backfill {
                 }
                 BackfillStep::Done => {
                     tracing::info!("this node has all blocks from the first one on");
-                    return Ok(());
+                    self.services.has_backfilled.store(true, Ordering::Relaxed);
+                    // Pruning may move the first block before the next check of the hole.
+                    return Hole::accept(&self.store.dir, self.services.chain.latest());
                 }
             }
             if self.stops_within(begun.elapsed().clamp(PAUSE_MIN, PAUSE_MAX)) {
@@ -104,7 +141,12 @@ impl Backfill {
         loop {
             let chain = &self.services.chain;
             if chain.is_indexed_from_first_block() {
-                let lowest = self.lowest(chain.first_block().unwrap_or_default())?;
+                let first = chain.first_block();
+                let lowest = self.lowest(first.unwrap_or_default())?;
+                if chain.first_block() != first {
+                    // The block was pruned meanwhile.
+                    continue;
+                }
                 let base = self.services.id.genesis.base_height();
                 return Ok(lowest.map(|lowest| BackfillPlan::below(&lowest, base)));
             }
@@ -167,7 +209,7 @@ impl Backfill {
 
     fn write(&mut self, plan: &mut BackfillPlan<Peer>) -> Result<(), StoreError> {
         let segment = plan.take_segment();
-        self.prepender.prepend(&segment)?;
+        self.store.prepender.prepend(&segment)?;
         // The index can be rebuilt from the log, so an error here only affects queries.
         if let Err(error) = self.services.chain.index_earlier(&segment) {
             self.services.jobs.fails(Job::IndexOlderBlocks, error);

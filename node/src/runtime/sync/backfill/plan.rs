@@ -15,7 +15,11 @@
 //! that many.
 
 use ledger::{
-    block::CommittedBlock, certificate::Certificate, codec, hash::BlockHash, store::BlockRecord,
+    block::CommittedBlock,
+    certificate::Certificate,
+    codec,
+    hash::BlockHash,
+    store::{BlockRecord, SegmentLimits},
     units::Height,
 };
 use std::{
@@ -135,6 +139,7 @@ pub struct BackfillPlan<P> {
     /// Blocks that are not yet written, in ascending order. They end just below the log's lowest block.
     collected: VecDeque<BlockRecord>,
     collected_bytes: u64,
+    segment: SegmentLimits,
     blocks_per_request: u64,
     /// The size at which peers end an answer.
     batch_bytes: usize,
@@ -152,6 +157,10 @@ impl<P: Copy + Ord + Hash> BackfillPlan<P> {
             base,
             collected: VecDeque::new(),
             collected_bytes: 0,
+            segment: SegmentLimits {
+                bytes: SEGMENT_BYTES,
+                blocks: u64::MAX,
+            },
             blocks_per_request: BLOCKS_PER_REQUEST_MAX,
             batch_bytes: usize::MAX,
             asked: HashMap::new(),
@@ -159,6 +168,12 @@ impl<P: Copy + Ord + Hash> BackfillPlan<P> {
             paused: HashMap::new(),
             banned_peers: HashSet::new(),
         }
+    }
+
+    /// Makes the segments smaller. Pruning removes only whole ones.
+    pub fn limit_segments(&mut self, limits: SegmentLimits) {
+        self.segment.bytes = limits.bytes.min(SEGMENT_BYTES);
+        self.segment.blocks = limits.blocks;
     }
 
     /// What to do next, given the blocks that peers have.
@@ -170,7 +185,9 @@ impl<P: Copy + Ord + Hash> BackfillPlan<P> {
                 BackfillStep::Write
             };
         };
-        if self.collected_bytes >= SEGMENT_BYTES {
+        if self.collected_bytes >= self.segment.bytes
+            || self.collected.len() as u64 >= self.segment.blocks
+        {
             return BackfillStep::Write;
         }
         self.paused.retain(|_, until| *until > now);
@@ -275,10 +292,25 @@ impl<P: Copy + Ord + Hash> BackfillPlan<P> {
         self.paused.insert(peer, now + PEER_PAUSE);
     }
 
-    /// Removes and returns the collected blocks in ascending order. They belong before the first block of the log.
+    /// Removes a segment of the highest collected blocks, and returns them in ascending order. They
+    /// belong before the first block of the log.
     pub fn take_segment(&mut self) -> Vec<BlockRecord> {
-        self.collected_bytes = 0;
-        std::mem::take(&mut self.collected).into()
+        let mut segment = Vec::new();
+        let mut bytes = 0;
+        while bytes < self.segment.bytes
+            && (segment.len() as u64) < self.segment.blocks
+            && let Some(record) = self.collected.pop_back()
+        {
+            bytes += record.payload.len() as u64;
+            segment.push(record);
+        }
+        segment.reverse();
+        let left = self
+            .collected
+            .iter()
+            .map(|record| record.payload.len() as u64);
+        self.collected_bytes = left.sum();
+        segment
     }
 }
 

@@ -66,6 +66,15 @@ impl Stored {
         self.segments.split_at(spared.max(forced)).0
     }
 
+    /// Whether a segment fits in front of the block `first`, so that pruning would keep it.
+    pub fn has_room_below(&self, first: Height, limits: Retention) -> bool {
+        let blocks = self.latest.next().0.saturating_sub(first.0);
+        let bytes =
+            (self.log_bytes + self.index_bytes).saturating_add(segment_limits(limits).bytes);
+        limits.keep_blocks.is_none_or(|limit| blocks < limit)
+            && limits.keep_bytes.is_none_or(|limit| bytes <= limit)
+    }
+
     /// Whether the blocks that snapshots need are more than `keep_bytes` by themselves.
     pub fn cannot_keep_to(&self, limits: Retention, needed: Needed) -> bool {
         let older = self

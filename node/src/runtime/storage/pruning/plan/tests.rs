@@ -68,3 +68,18 @@ fn snapshots_hold_their_blocks_always_and_peers_up_to_twice_the_limit() {
     };
     assert!(is_hopeless(61) && !is_hopeless(62));
 }
+
+#[test]
+fn older_blocks_have_room_until_either_limit_is_reached() {
+    let has_room = |keep_bytes, keep_blocks| {
+        let limits = Retention {
+            keep_bytes,
+            keep_blocks,
+        };
+        stored(500).has_room_below(Height(1), limits)
+    };
+    assert!(has_room(None, None));
+    assert!(has_room(Some(1500 + SEGMENT_BYTES_MIN), Some(101)));
+    assert!(!has_room(Some(1499 + SEGMENT_BYTES_MIN), Some(101)));
+    assert!(!has_room(None, Some(100)));
+}
