@@ -123,8 +123,8 @@ impl Network {
         self.0.shared.prefer(peers);
     }
 
-    /// Says where preferred peers are. Those that are not connected are dialled there a few times,
-    /// and handshakes from there are reserved.
+    /// Says where peers are. Each one that is not connected is dialled there a few times. For a
+    /// preferred peer, handshakes from there are reserved.
     pub fn introduce(&self, peers: Vec<(Peer, Vec<Multiaddr>)>) {
         *lock(&self.0.shared.introduced) = peers;
     }

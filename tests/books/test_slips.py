@@ -155,7 +155,9 @@ class Slips(Books):
         for name in ("shop", "bob", "Carol"):
             program(f"program deploy {name} empty.wasm")
         program("tx transfer alice shop 5")
-        self.assertIn("the program shop", self.pay("to,amount\nshop,2", "--label shop")["summary"]["warnings"][0])
+        refused = program.run(f"tx pay {self.save('shop.csv', [('shop', 2)])} --label shop")[1]
+        self.assertIn("`program:shop`", refused["error"]["help"])
+        self.pay("to,amount\nprogram:shop,2", "--label shop")
         self.assertEqual((self.balance("shop"), program("query statement shop")["closing"]), (7, 7))
         self.assertEqual(program("query account bob")["address"], self.address_of("bob"))
         for name in ("shops", "Carol"):

@@ -280,7 +280,8 @@ class Damage(Remedies):
         net.take_snapshot("n")
         net.stop("n")
         self.shell("rm -r n/ledger && mv n-earlier n/ledger")
-        net.start("n")
+        # If a block has followed the snapshot, the node has lost it, and answers no queries.
+        net.running["n"] = self.program.start_node("n")
         self.assertIn(payment.encoded, self.logged("n/ledger.set-aside-*"))
 
     def test_a_mirror_reads_a_repaired_folder_around_its_hole(self):

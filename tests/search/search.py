@@ -17,6 +17,8 @@ from pathlib import Path
 from random import Random
 from typing import Any
 
+import copies  # noqa: F401
+import folders  # noqa: F401
 import going_back  # noqa: F401
 import guest_validators  # noqa: F401
 import injected_faults  # noqa: F401

@@ -1,3 +1,5 @@
+//! Tables of facts, each with the problem and the remedies that must follow.
+
 use super::{FolderFaultKind as Fault, *};
 use crate::replica::NotVoting;
 use api_types::{Partition, RemedyKind::*, SlowLink};

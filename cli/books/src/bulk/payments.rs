@@ -21,7 +21,7 @@ const MEMO_COLUMNS: [&str; 2] = ["memo", "reference"];
 const COLUMNS_MAX: usize = 1_000;
 /// Each row with a reference takes about 100 bytes of memory, and 300 bytes of the state.
 const REFERENCES_MAX: usize = 1_000_000;
-/// Each name of a program takes a request, and gets a warning.
+/// Each name of a program takes a request.
 const PROGRAMS_MAX: usize = 1_000;
 
 const ONLY_A_MEMO: &str = "the column `reference` serves only as a memo: the label keeps these rows from being paid twice, \
@@ -200,22 +200,26 @@ impl PaymentRules<'_> {
         })?;
         columns.retain(|name| !(is_used(name) || is_named(name, "to") || is_named(name, "amount")));
         (list.in_hex, list.ignored) = (in_hex, columns);
-        for name in programs.keys() {
-            list.warnings.push(format!(
-                "no account here is named {name}, so the program {name} is paid"
-            ));
-        }
         Ok(list)
     }
 
-    /// Like [`KnownAccounts::address`], but also takes the name of a program.
+    /// Like [`KnownAccounts::address`], but also takes `program:NAME`. Anybody can deploy a program
+    /// under a free name, so a bare name that is mistyped in a list must not pay it.
     fn recipient(
         &self,
         row: &Row<'_>,
         programs: &mut BTreeMap<String, Address>,
     ) -> Result<(Address, bool)> {
         self.known.address(row, "to").or_else(|unknown| {
-            let name = row.filled("to")?;
+            let text = row.filled("to")?;
+            let Some(name) = text.strip_prefix("program:") else {
+                return Err(match (self.find_program)(text) {
+                    Some(_) => {
+                        unknown.help(format!("to pay the program {text}, write `program:{text}`"))
+                    }
+                    None => unknown,
+                });
+            };
             if let Some(address) = programs.get(name) {
                 return Ok((*address, false));
             }

@@ -171,7 +171,9 @@ fn text(roots: &Roots) -> String {
         "the node's state root differs from the certified one".into()
     } else if !roots.agree {
         "the nodes have different state roots".into()
-    } else if let Some(certificate) = &roots.certificate {
+    } else if let Some(certificate) = &roots.certificate
+        && with_root == roots.with_root().len()
+    {
         format!(
             "only one node has answered for this height; it agrees with the certificate signed by {}",
             certificate.signers.join(", ")

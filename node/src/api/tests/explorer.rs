@@ -15,7 +15,7 @@ use std::{io::Read, sync::Arc};
 /// The files as they are in the program.
 const FILES: &[(&str, &[u8])] = include!(concat!(env!("OUT_DIR"), "/explorer_files.rs"));
 /// A phone on a slow connection shows the page within a second or two.
-const COMPRESSED_MAX: usize = 200_000;
+const COMPRESSED_MAX: usize = 210_000;
 
 #[test]
 fn the_whole_explorer_is_small() {

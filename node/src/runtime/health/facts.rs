@@ -9,7 +9,7 @@ use crate::{
     replica::Alarm,
     runtime::services::{Services, peer_heads::PeerHistory},
 };
-use api_types::RemedyValidator;
+use api_types::{RemedyValidator, TestnetFault};
 use ledger::validators::Validator;
 
 impl Health<'_> {
@@ -125,7 +125,9 @@ impl Health<'_> {
             had_connection: network.metrics().connections_opened > 0,
             other_chain: diagnostics.met_other_chain() || network.is_refused_by_other_chain(),
             refused_key: network.is_refused().then_some(id.node_key),
-            undialable: self.services.why_no_peer(),
+            undialable: self
+                .injected_partition()
+                .or_else(|| self.services.why_no_peer()),
             is_sole_validator: chain.next_validators().iter().all(is_own),
             is_stalled: waits_for_blocks,
             no_snapshot: diagnostics.no_snapshot(),
@@ -134,6 +136,14 @@ impl Health<'_> {
             has_next: heads.histories_reaching(next).iter().any(has_next),
             is_left_behind: waits_for_blocks && chain.highest_certified() >= next,
         }
+    }
+
+    fn injected_partition(&self) -> Option<String> {
+        let faults = self.services.faults.as_ref()?.active();
+        let is_partitioned = faults
+            .iter()
+            .any(|fault| matches!(fault, TestnetFault::Partition(_)));
+        is_partitioned.then(|| "it has no peer on its side of the testnet's partition".into())
     }
 
     fn is_backfilling(&self) -> bool {

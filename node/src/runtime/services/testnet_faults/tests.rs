@@ -1,3 +1,5 @@
+//! Which rules a node derives from the faults of its testnet, and which nodes read them.
+
 use super::*;
 use crate::config::{write_faults, write_testnet_nodes};
 use api_types::NetworkNode;
