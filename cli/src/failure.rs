@@ -143,7 +143,7 @@ impl From<client::Error> for Failure {
         };
         let help = match &*error.code {
             "unverified" => {
-                "try another --node, or show the answer anyway with --unverified".into()
+                "try another --node; `query` shows the answer anyway with --unverified".into()
             }
             _ => error.help,
         };

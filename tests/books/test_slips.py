@@ -76,6 +76,13 @@ class Slips(Books):
         self.program("testnet fund carol 2000000")
         self.assert_has(self.pay(text, f"--label short --from carol {REAL}"), done=1, already_done=2)
 
+    def test_a_currency_in_its_own_column_rules_out_a_decimal_comma(self):
+        self.assertEqual(self.total("to,amount,id,currency\nbob,12,3,USD"), 1200)
+
+    def test_a_foreign_currency_is_found_under_other_names(self):
+        for column, currency in (("unit", "HUF"), ("unit", "euros"), ("payment_currency", "JPY"), ("Waehrung", "EUR")):
+            self.assertIn(currency, self.refusal(f"to;amount;{column}\nbob;120;{currency}", "--unit USD"))
+
     def test_a_comma_that_may_be_inside_an_amount(self):
         head = "to,amount,memo\nbob,"
         for cells in ("12,50", "12,5", "$12,50", "12,50 USD", "1,500", "1,234.50", "1 234,50"):

@@ -117,6 +117,9 @@ class Networks(Remedies):
         with net.paused("d"):
             self.assert_fails("status --wait 2 --dir a", 1, "unhealthy")
         program("status --wait 60 --dir a")
+        net.kill("d")
+        eventually("a has lost the connection", lambda: program.status("a")["peers"] == 2)
+        self.assert_fails("verify roots --dir a", 5, "unreachable")
 
     def test_a_copied_folder_names_the_shared_key(self):
         program, net = self.program, self.network({"e": 1, "member": 0})

@@ -77,6 +77,8 @@ class LastVotes(Scene):
         wal = self.copy("cut", "short") / "wal"
         (wal / "promises").write_bytes((wal / "promises").read_bytes().split(self.early.encoded)[0])
         self.assert_warns_incomplete("restore short --dry-run")
+        (wal / "promises").unlink()
+        self.assert_warns_incomplete("restore short --dry-run")
         shutil.rmtree(wal)
         wal.symlink_to("unmounted")
         self.assert_warns_incomplete("restore short --dry-run")

@@ -54,14 +54,16 @@ pub fn run(context: &Context, args: &StatusArgs) -> Result {
     let limit = Duration::from_secs(args.wait.unwrap_or(0));
     let (status, checked) = loop {
         let status = poller.poll().map_err(|failure| explain(context, failure))?;
+        let is_last_try = begun.elapsed() >= limit;
         let checked = if args.ready {
             check_ready(&status)
         } else if limit.is_zero() {
             check_health(&status)
         } else {
-            check_health(&status).and_then(|()| check_new_votes(&poller, &status, begun))
+            check_health(&status)
+                .and_then(|()| check_new_votes(&poller, &status, begun, is_last_try))
         };
-        if checked.is_ok() || begun.elapsed() >= limit {
+        if checked.is_ok() || is_last_try {
             break (status, checked);
         }
         std::thread::sleep(WAIT_INTERVAL);
@@ -81,8 +83,13 @@ fn explain(context: &Context, failure: Failure) -> Failure {
     NodePlace::of(&dir).explain_by_folder(&context.folder_name(), failure)
 }
 
-fn check_new_votes(poller: &Poller, status: &NetworkStatus, begun: Instant) -> Result {
-    let silent = validators_without_new_vote(poller, status, begun);
+fn check_new_votes(
+    poller: &Poller,
+    status: &NetworkStatus,
+    begun: Instant,
+    is_last_try: bool,
+) -> Result {
+    let silent = validators_without_new_vote(poller, status, begun, is_last_try);
     if silent.is_empty() {
         return Ok(());
     }

@@ -1,6 +1,6 @@
 //! Asks the nodes that decide no exit code, and compares each with one that does.
 
-use super::{KnownNode, ask_all};
+use super::{KnownNode, Selection, ask_all};
 use crate::{
     failure::{Failure, Result},
     output::table::{or_dash, table},
@@ -63,6 +63,21 @@ impl OtherNode {
             why: Some(why),
         })
     }
+}
+
+/// Whether the folder's node has lost its connection to a found node since it last wrote
+/// `nodes.json`, which it does once a second.
+pub(super) fn has_just_left(node: &KnownNode, selection: &Selection) -> bool {
+    let Some(found) = node.found().filter(|found| found.listed.connected) else {
+        return false;
+    };
+    let own = selection.nodes.first().and_then(|own| own.client().ok());
+    let now = own.and_then(|own| {
+        own.get_within::<api::Nodes>(api::paths::NODES, TIMEOUT)
+            .ok()
+    });
+    let mut listed = now.into_iter().flat_map(|now| now.nodes);
+    listed.any(|one| one.node_key == found.listed.node_key && !one.connected)
 }
 
 /// `reference` is a node with its height.

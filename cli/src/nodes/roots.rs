@@ -120,6 +120,7 @@ pub fn compare_nodes(selection: &Selection, height: Option<Height>) -> Result<Ro
         let name = without_passwords(node.name());
         if let (Err(failure), Some(absence)) = (&answer, &own_absence)
             && !selection.is_given
+            && !others::has_just_left(node, selection)
             && let Some(other) = OtherNode::if_hidden(node, failure, absence, true)
         {
             hidden.push(other);

@@ -133,7 +133,7 @@ impl Caller {
             _ if self.claims_key => ApiError::new(
                 StatusCode::UNAUTHORIZED,
                 "unauthorized",
-                "this node runs another chain than the one that the request was signed for",
+                "this node seems to run another chain: the key's signature is not valid on its chain",
                 "after a restore, `tintype status` on the requesting host says how to join the new chain",
             ),
             (Some(scope), _) => {

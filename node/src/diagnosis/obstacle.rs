@@ -19,6 +19,8 @@ pub struct Observations {
     pub refused_key: Option<PublicKey>,
     /// Why this host cannot dial any of the node's peers.
     pub undialable: Option<String>,
+    /// Whether this node belongs to a testnet that the user has partitioned.
+    pub is_partitioned: bool,
     pub is_sole_validator: bool,
     /// Whether this node has had no block for a long time.
     pub is_stalled: bool,
@@ -75,6 +77,8 @@ pub fn obstacle(observed: &Observations) -> Option<String> {
     }
     let why = if let Some(why) = &observed.undialable {
         why
+    } else if observed.is_partitioned {
+        "it has no peer on its side of the testnet's partition"
     } else if observed.had_peer {
         "it has lost all its peers: check its network, and that no other machine uses the same key"
     } else if observed.had_connection {

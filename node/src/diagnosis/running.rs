@@ -53,6 +53,9 @@ impl Diagnosis {
         if network.is_shut_out() {
             self.advise(Kind::AddMember);
         } else if obstacle.is_some() {
+            if network.undialable.is_some() {
+                self.advise(Kind::FixFiles);
+            }
             self.advise(Kind::Reconnect);
         } else if is_stuck && !network.is_sole_validator || !node.absent_validators.is_empty() {
             self.advise(Kind::StartValidators);

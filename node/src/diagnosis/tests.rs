@@ -91,7 +91,15 @@ fn a_stopped_node_is_told_to_start_only_if_it_can() {
 #[test]
 fn each_situation_of_a_running_node_has_its_problem_and_remedies() {
     assert_eq!(diagnose(&running(|_| ())), Diagnosis::default());
-    let table: [Situation; 12] = [
+    let table: [Situation; 13] = [
+        (
+            |node| {
+                cut_off(node);
+                node.network.undialable = Some("set `peers`".into());
+            },
+            "set `peers`",
+            &[FixFiles, Reconnect, Restore],
+        ),
         (
             |node| {
                 cut_off(node);

@@ -226,12 +226,13 @@ fn roots_are_compared_at_every_snapshot_height() {
     let (_folder, dirs, _) = folders(2);
     let net = Net::start(&dirs, |_, _| {});
     for node in [0, 1] {
-        wait_for("two roots that agree", || {
+        wait_for("three roots that agree", || {
             let agreed = net.metric(node, "attestations_agreed_total");
             // Read the height after the metric, since the chain may have gone on in between.
             let height = net.status(node)?["height"].as_u64()?;
-            assert!(agreed <= height / 10, "{agreed} at height {height}");
-            (agreed >= 2).then_some(())
+            // The other validator also attests once after its start.
+            assert!(agreed <= 1 + height / 10, "{agreed} at height {height}");
+            (agreed >= 3).then_some(())
         });
     }
     net.stop();

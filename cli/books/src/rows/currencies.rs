@@ -28,6 +28,11 @@ const SPELLINGS: [(&str, &[&str]); 20] = [
     ("USD", &["$", "US$", "dollar", "dollars"]),
 ];
 
+/// Further ISO 4217 codes. Some are also words, so they count only in a column for the unit.
+const FURTHER_CODES: &str = "AED ARS BDT BGN BHD CLP COP CRC DOP DZD EGP ETB GEL GHS HUF IDR ILS \
+    IQD IRR ISK JOD KES KWD KZT LKR MAD MYR NGN OMR PEN PHP PKR QAR RON RSD RUB SAR THB TND TRY \
+    TWD TZS UAH UGX UYU UZS VND XAF XOF ZAR";
+
 /// The code for `€` or `£`. Any other text stays as it is.
 pub(super) fn code_of(text: &str) -> &str {
     let found = PLAIN_SIGNS.iter().find(|(sign, _)| *sign == text);
@@ -49,6 +54,14 @@ pub(super) fn is_currency(text: &str) -> bool {
     SPELLINGS
         .iter()
         .any(|(code, others)| code.eq_ignore_ascii_case(text) || has_sign && others.contains(&text))
+}
+
+/// Like [`is_currency`], but also true for words such as `dollars`, and for rarer codes.
+pub(super) fn may_be_currency(text: &str) -> bool {
+    SPELLINGS.iter().any(|(code, _)| can_mean(text, code))
+        || FURTHER_CODES
+            .split(' ')
+            .any(|code| code.eq_ignore_ascii_case(text))
 }
 
 pub(super) fn is_in_currency_name(c: char) -> bool {

@@ -1,15 +1,15 @@
 //! Finds the cells of a row that cast doubt on its amount. They never change how it is read.
 
 use super::{
-    Cell, Row,
-    currencies::{can_mean, is_currency, is_in_currency_name, split_currency},
+    CURRENCY_COLUMNS, Cell, Row,
+    currencies::{can_mean, is_currency, is_in_currency_name, may_be_currency, split_currency},
     is_named,
 };
 use client::Result;
 use ledger::currency::Unit;
 
 /// Columns that often have the currency, but can also mean a department or a flat.
-const UNIT_COLUMNS: [&str; 9] = [
+const UNIT_COLUMNS: [&str; 10] = [
     "unit",
     "units",
     "cur",
@@ -18,6 +18,7 @@ const UNIT_COLUMNS: [&str; 9] = [
     "devise",
     "moneda",
     "valuta",
+    "waehrung",
     "währung",
 ];
 /// An account may be named after a currency.
@@ -41,6 +42,7 @@ pub(super) fn check_comma(
         || unit.is_some_and(|unit| can_mean(currency, unit.symbol()));
     if !is_amount
         || !own.ends_with(number)
+        || unit.is_some_and(|unit| has_currency_in_place(row, column, unit))
         || !continues(number, rest, unit.map_or(0, Unit::decimals))
     {
         return Ok(());
@@ -51,6 +53,18 @@ pub(super) fn check_comma(
     Err(row.invalid(why).help(format!(
         "put the amount in double quotes: \"{own},{next:.40}\" or \"{own}\"; `tx pay` --trust-columns confirms the second for all rows"
     )))
+}
+
+/// Whether a later column for the currency names it. A comma inside the amount would have moved it.
+fn has_currency_in_place(row: &Row<'_>, column: &str, unit: &Unit) -> bool {
+    let mut later = row
+        .cells
+        .iter()
+        .skip_while(|(name, _)| !is_named(name, column));
+    later.any(|(name, cell)| {
+        CURRENCY_COLUMNS.iter().any(|column| is_named(name, column))
+            && matches!(cell, Cell::Text(text) if can_mean(text.trim(), unit.symbol()))
+    })
 }
 
 /// Whether `rest` can be the fraction of a number, or its next three digits.
@@ -86,12 +100,10 @@ pub(super) fn check_currency(row: &Row<'_>, unit: &Unit, is_in_unit: bool) -> Re
                 "if the amounts are in {symbol}, give `tx pay` --unit {symbol}, or add a column `currency`; if not, remove the column, or give `tx pay` --trust-columns"
             )));
         }
-        let contradicts = if is_in_unit {
-            is_among(&UNIT_COLUMNS)
-                && (is_currency(text) || SMALL_UNITS.iter().any(|small| is_named(text, small)))
-        } else {
-            is_currency(text)
-        };
+        let is_unit_column = || is_among(&UNIT_COLUMNS) || name.to_lowercase().contains("currency");
+        let is_other_scale = is_in_unit && SMALL_UNITS.iter().any(|small| is_named(text, small));
+        let contradicts = !is_in_unit && is_currency(text)
+            || is_unit_column() && (may_be_currency(text) || is_other_scale);
         if contradicts {
             let why = format!("`{name:.40}` is {text:?}, and the chain's unit is {symbol}");
             return Err(row.invalid(why).help("if that column says nothing about the amounts, remove it, or give `tx pay` --trust-columns"));

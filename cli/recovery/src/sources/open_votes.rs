@@ -60,9 +60,16 @@ fn copy_wal(from: &Path, to: &Path) -> io::Result<()> {
 fn read_entries(dir: &Path, from: Height, found: &mut WalFindings) -> io::Result<Vec<WalEntry>> {
     let copy = tempfile::tempdir()?;
     let copied = copy_wal(dir, copy.path());
+    let has_files = FILE_NAMES
+        .iter()
+        .any(|name| copy.path().join(name).exists());
     // First, because what looks like a torn tail can have intact records after it.
     let remains = WalRemains::read(copy.path(), from).unwrap_or_default();
     match copied.map(|()| Wal::open(copy.path(), Height(u64::MAX))) {
+        // The file that records the log's length shows that there was a log.
+        Ok(Ok(None)) if has_files => {
+            found.fault = Some("the file with the votes is missing".into())
+        }
         Ok(Ok(opened)) => found.exists = opened.is_some(),
         Ok(Err(error)) => {
             let copy_name = copy.path().to_string_lossy();

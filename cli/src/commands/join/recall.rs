@@ -73,6 +73,10 @@ pub fn settings(
         config.http.address,
         file.display()
     ));
+    if config.http.address != given.http.address && !config.http.address.ip().is_loopback() {
+        context.out.note("warning: unless the chain is private, other hosts can use this API without a token. If \
+             it required one, set `require_token = true` under [http] before you start the node");
+    }
     if let Some(url) = &record.http
         && config.http.address == defaults.http.address
         && api_address(record) != Some(config.http.address)

@@ -337,7 +337,10 @@ fn excuse_hidden(status: &mut NetworkStatus, selection: &Selection) {
         .first()
         .is_some_and(|own| own.state == State::Running);
     let excuse = |known: &KnownNode, node: &NodeStatus| {
-        let failure = node.failure.as_ref().filter(|_| !selection.is_given)?;
+        let failure = node
+            .failure
+            .as_ref()
+            .filter(|_| !selection.is_given && !others::has_just_left(known, selection))?;
         OtherNode::if_hidden(known, failure, &status.absence, is_own_running)
     };
     for (known, node) in selection

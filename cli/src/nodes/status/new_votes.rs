@@ -19,6 +19,7 @@ pub fn validators_without_new_vote(
     poller: &Poller,
     status: &NetworkStatus,
     begun: Instant,
+    is_last_try: bool,
 ) -> Vec<String> {
     let witness = status
         .nodes
@@ -38,14 +39,16 @@ pub fn validators_without_new_vote(
         // Releases before peer protocol 8 do not have the route.
         Err(_) => return Vec::new(),
     };
-    let sees_all_votes =
-        witness.voting && listed.iter().any(|node| node.last_vote_age_ms.is_some());
-    if !sees_all_votes && waited >= ABSENCE_NOTICED {
+    let has_vote_times = listed.iter().any(|node| node.last_vote_age_ms.is_some());
+    if !(witness.voting && has_vote_times) && waited >= ABSENCE_NOTICED {
         return Vec::new();
     }
+    // A script with a short --wait must still pass on a node of an earlier release.
+    let trusts_connections = !has_vote_times && is_last_try;
     let is_alive = |node: &ListedNode| {
         let age = node.last_vote_age_ms.map(Duration::from_millis);
         age.is_some_and(|age| age + IN_TRANSIT < waited)
+            || trusts_connections && !node.missing
             || status
                 .nodes
                 .iter()

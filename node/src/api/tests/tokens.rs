@@ -180,9 +180,9 @@ async fn a_key_counts_only_for_its_receiver_its_chain_and_its_time() {
         (
             true,
             key_token(2, 1, ChainId([6; 32]), 0),
-            "does not know the token",
+            "signature is not valid on its chain",
         ),
-        (true, forged, "does not know the token"),
+        (true, forged, "signature is not valid on its chain"),
         (
             true,
             key_token(2, 1, CHAIN, -3_600_000),

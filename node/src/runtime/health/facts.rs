@@ -125,9 +125,8 @@ impl Health<'_> {
             had_connection: network.metrics().connections_opened > 0,
             other_chain: diagnostics.met_other_chain() || network.is_refused_by_other_chain(),
             refused_key: network.is_refused().then_some(id.node_key),
-            undialable: self
-                .injected_partition()
-                .or_else(|| self.services.why_no_peer()),
+            undialable: self.services.why_no_peer(),
+            is_partitioned: self.is_partitioned(),
             is_sole_validator: chain.next_validators().iter().all(is_own),
             is_stalled: waits_for_blocks,
             no_snapshot: diagnostics.no_snapshot(),
@@ -138,12 +137,9 @@ impl Health<'_> {
         }
     }
 
-    fn injected_partition(&self) -> Option<String> {
-        let faults = self.services.faults.as_ref()?.active();
-        let is_partitioned = faults
-            .iter()
-            .any(|fault| matches!(fault, TestnetFault::Partition(_)));
-        is_partitioned.then(|| "it has no peer on its side of the testnet's partition".into())
+    fn is_partitioned(&self) -> bool {
+        let mut faults = self.services.faults.iter().flat_map(|all| all.active());
+        faults.any(|fault| matches!(fault, TestnetFault::Partition(_)))
     }
 
     fn is_backfilling(&self) -> bool {
