@@ -14,7 +14,10 @@ use clap::Args;
 use ledger::{
     hash::Address,
     keys::{PublicKey, SecretKey},
-    store::{disk::write_atomic, volume},
+    store::{
+        disk::{names, write_atomic},
+        volume,
+    },
 };
 use node::config::{NodeDir, read_genesis};
 use serde::{Deserialize, Serialize};
@@ -122,9 +125,10 @@ pub(super) fn all_or_nothing<T>(dir: &NodeDir, fill: impl FnOnce() -> Result<T>)
     let existed = dir.path().exists();
     std::fs::create_dir_all(dir.path())
         .map_err(|e| Failure::io("cannot create the folder", dir.path(), &e))?;
-    let (before, had_wal) = (volume::content(dir.path())?, has_wal(dir)?);
+    let before = content_with_hidden(dir)?;
+    let had_wal = has_wal(dir)?;
     fill().inspect_err(|_| {
-        let mut added = volume::content(dir.path()).unwrap_or_default();
+        let mut added = content_with_hidden(dir).unwrap_or_default();
         added.retain(|name| !before.contains(name));
         let added = added.iter().map(|name| dir.path().join(name));
         for path in added.chain((!had_wal).then(|| dir.wal())) {
@@ -134,6 +138,14 @@ pub(super) fn all_or_nothing<T>(dir: &NodeDir, fill: impl FnOnce() -> Result<T>)
             let _ = std::fs::remove_dir(dir.path());
         }
     })
+}
+
+/// A program's project has hidden files of its own, such as `.gitignore`.
+fn content_with_hidden(dir: &NodeDir) -> Result<Vec<String>> {
+    let mut all = names(dir.path())?;
+    all.retain(|name| name.starts_with('.'));
+    all.extend(volume::content(dir.path())?);
+    Ok(all)
 }
 
 /// A validator that needs no other one has nobody to ask whether its chain has begun.

@@ -2,20 +2,12 @@
 
 use super::{
     Cell, Row, RowFile, RowPlace, amount,
-    currencies::{can_mean, code_of, split_currency},
+    currencies::{CURRENCY_COLUMNS, can_mean, code_of, split_currency},
     invalid, other_cells,
 };
 use client::{Error, Result};
 use ledger::{currency::Unit, units::Amount};
 
-/// The columns that name the currency of their row.
-pub const CURRENCY_COLUMNS: [&str; 5] = [
-    "currency",
-    "currency code",
-    "currency_code",
-    "currencycode",
-    "ccy",
-];
 /// A column of any name is one of currencies if it has two of these.
 const COMMON_CURRENCIES: [&str; 8] = ["AUD", "CAD", "CHF", "CNY", "EUR", "GBP", "JPY", "USD"];
 

@@ -1,5 +1,14 @@
 //! The codes, signs and words by which files name a currency.
 
+/// The columns that name the currency of their row.
+pub const CURRENCY_COLUMNS: [&str; 5] = [
+    "currency",
+    "currency code",
+    "currency_code",
+    "currencycode",
+    "ccy",
+];
+
 /// The signs that say by themselves that an amount is in the chain's unit.
 const PLAIN_SIGNS: [(&str, &str); 2] = [("€", "EUR"), ("£", "GBP")];
 const SIGN_CHARACTERS: [char; 7] = ['€', '£', '$', '¥', '￥', '₹', '₩'];

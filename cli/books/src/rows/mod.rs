@@ -13,7 +13,8 @@ mod other_cells;
 #[cfg(test)]
 mod tests;
 
-pub use column::{AmountColumn, CURRENCY_COLUMNS};
+pub use column::AmountColumn;
+pub use currencies::CURRENCY_COLUMNS;
 
 use client::{Error, Result};
 use std::{

@@ -1,8 +1,11 @@
 //! Finds the cells of a row that cast doubt on its amount. They never change how it is read.
 
 use super::{
-    CURRENCY_COLUMNS, Cell, Row,
-    currencies::{can_mean, is_currency, is_in_currency_name, may_be_currency, split_currency},
+    Cell, Row,
+    currencies::{
+        CURRENCY_COLUMNS, can_mean, is_currency, is_in_currency_name, may_be_currency,
+        split_currency,
+    },
     is_named,
 };
 use client::Result;
