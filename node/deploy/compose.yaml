@@ -3,7 +3,7 @@
 name: tintype
 
 x-tintype: &tintype
-  image: tintype:0.1.0
+  image: tintype:0.1.5
   restart: unless-stopped
   init: true
   read_only: true

@@ -9,6 +9,7 @@ mod error_codes;
 mod files;
 mod imports;
 mod modules;
+mod packages;
 mod references;
 mod style;
 mod text;
