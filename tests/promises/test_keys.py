@@ -105,7 +105,7 @@ class Signers(Scene):
 
         # Without `plain` no height ends, so `main` is lost in the middle of one.
         nodes["plain"].send_signal(signal.SIGSTOP)
-        self.await_problem("main", "no block becomes final")
+        self.await_problem("main", "the chain is stalled")
         nodes["main"].kill()
         nodes["plain"].send_signal(signal.SIGCONT)
         self.await_problem("spare", "--hand-over")

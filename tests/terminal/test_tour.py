@@ -17,7 +17,7 @@ SHELLS = ("bash", "zsh")
 BLOCK = re.compile(r"^```sh(?: exit=(\d+))?\n(.*?)^```", re.MULTILINE | re.DOTALL)
 PAGE_SECONDS_MAX = 300
 # What the text of a page says that its commands print.
-RESULTS = {"docs/tour.md": ("no block becomes final", "has diverged", "1 from node3", "balance     1,000,007")}
+RESULTS = {"docs/tour.md": ("the chain is stalled", "has diverged", "1 from node3", "balance     1,000,007")}
 
 
 def script_of(page):

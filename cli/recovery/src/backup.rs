@@ -266,8 +266,8 @@ impl Backup<'_> {
         cursor: &mut ExportCursor,
     ) -> Result<BlockFollower> {
         let warning = format!(
-            "warning: the backup fell behind: all nodes have pruned block {from}. It goes on from \
-             their newest snapshot; let one node keep more blocks"
+            "warning: the backup fell behind: all nodes have pruned block {from}. It resumes \
+             from their newest snapshot; configure one node to keep more blocks"
         );
         self.exporter.observer.note(&warning);
         let mut source = self.first_snapshot(SnapshotHeight::Latest, cursor)?;

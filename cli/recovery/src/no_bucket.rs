@@ -12,7 +12,7 @@ impl Bucket {
     /// Always `no_s3`.
     pub fn open(location: &Location) -> Result<Self> {
         let message = format!(
-            "cannot open {}: this program was built without S3 support",
+            "cannot open {}: this binary was built without S3 support",
             location.folder_url()
         );
         Err(Error::failed("no_s3", message)

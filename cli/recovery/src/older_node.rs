@@ -30,12 +30,12 @@ pub fn refuse(node: &Client) -> Result {
     match fetch_page::<CommittedBlock>(node, &paths::log(&next)) {
         Err(failure) if failure.code == "not_found" => {
             let message = format!(
-                "{} runs an older program, which cannot send whole blocks",
+                "{} runs an older release, which cannot send whole blocks",
                 node.name()
             );
             Err(
                 Error::new(ErrorKind::Refused, "unsupported_protocol", message).help(
-                    "replace the node's program; until then, use `tintype snapshot export --every`",
+                    "update tintype on the node; until then, use `tintype snapshot export --every`",
                 ),
             )
         }

@@ -158,7 +158,7 @@ impl RestoreReport {
             ("continues", self.continues.chain_id.to_string()),
             ("height", grouped(self.continues.height.0)),
             ("state root", self.continues.root.to_string()),
-            ("readable past", counted(self.past_blocks, "block")),
+            ("older history", counted(self.past_blocks, "block")),
             ("applied", counted(self.carried - self.failed, "waiting transaction")),
             ("failed", grouped(self.failed)),
             ("dropped", unless_damaged(grouped(self.dropped))),

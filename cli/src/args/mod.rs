@@ -66,7 +66,7 @@ pub struct Cli {
     #[arg(long, global = true, conflicts_with = "json", help_heading = GLOBAL_OPTIONS)]
     pub csv: bool,
 
-    /// With --csv: begin with a byte order mark, by which Excel recognises UTF-8
+    /// With --csv: write a byte order mark, so that Excel recognises UTF-8
     #[arg(long, global = true, help_heading = GLOBAL_OPTIONS)]
     pub bom: bool,
 
@@ -74,7 +74,8 @@ pub struct Cli {
     #[arg(long, global = true, env = "TINTYPE_DIR", value_name = "DIR", hide_env_values = true, help_heading = GLOBAL_OPTIONS)]
     pub dir: Option<PathBuf>,
 
-    /// Node to ask, by name or URL (repeatable) [default: the first synced one in --dir, or among its remotes]
+    /// Node to connect to, by name or URL (repeatable) [default: the first synced one in --dir, or
+    /// among its remotes]
     #[arg(long, global = true, value_name = "NAME|URL", value_delimiter = ',', help_heading = GLOBAL_OPTIONS)]
     pub node: Vec<String>,
 

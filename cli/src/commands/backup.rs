@@ -24,13 +24,15 @@ use std::net::SocketAddr;
 #[derive(Debug, Args)]
 #[command(subcommand_negates_reqs = true)]
 pub struct BackupArgs {
-    /// Folder, or s3://BUCKET/PREFIX. Use one place for each chain, and one backup for each place
+    /// Folder, or s3://BUCKET/PREFIX. Use a separate location for each chain, and run only one
+    /// backup per location
     #[arg(required = true)]
     pub place: Option<String>,
     /// Leave at least this many blocks between two stored snapshots
     #[arg(long, value_name = "BLOCKS", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..))]
     pub every: u64,
-    /// Keep only the newest COUNT snapshots. Deleting one also deletes all blocks before those that stay [default: all]
+    /// Keep only the newest COUNT snapshots. Deleting one also deletes all blocks before the
+    /// remaining snapshots [default: all]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u64).range(1..))]
     pub keep: Option<u64>,
     /// Serve /health, /ready and /metrics at this address, such as 127.0.0.1:26901

@@ -25,8 +25,8 @@ pub struct BenchArgs {
     /// Seed for --random [default: the chain's height]
     #[arg(long, value_name = "N", requires = "random")]
     pub seed: Option<u64>,
-    /// Most transactions that are sent and not yet committed, without --rate [default: as many as
-    /// are committed in about a second, up to 16384]
+    /// Maximum number of pending transactions, without --rate [default: as many as are committed in
+    /// about a second, up to 16384]
     #[arg(long, value_name = "N", conflicts_with = "rate", value_parser = clap::value_parser!(u32).range(1..=100_000))]
     pub in_flight: Option<u32>,
     /// Number of transactions to sign in advance per second of load, without --rate [default: 150% of the measured ceiling, limited to a

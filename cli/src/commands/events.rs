@@ -33,7 +33,8 @@ pub struct EventsArgs {
     /// Show only transactions that this account sent or received
     #[arg(long, value_name = "NAME")]
     pub account: Option<String>,
-    /// Show only transactions that changed something in this space, and all calls of its program, also failed ones
+    /// Show only transactions that changed something in this space, and all calls of its program,
+    /// including failed ones
     #[arg(long, value_name = "NAME")]
     pub space: Option<String>,
     /// With --space: show only changes of records whose keys begin with this text

@@ -51,7 +51,7 @@ pub struct GenesisArgs {
     /// Unit of the balances in --accounts-file that name it, such as EUR. The validators then set it with `tx unit`
     #[arg(long, value_name = "SYMBOL", requires_all = ["decimals", "accounts_file"])]
     pub unit: Option<String>,
-    /// Digits of --unit after the point
+    /// Decimal places of --unit
     #[arg(long, value_name = "N", requires = "unit")]
     pub decimals: Option<u8>,
     /// Number of blocks between snapshots

@@ -82,7 +82,7 @@ fn adopt(context: &Context, dir: &NodeDir, key: &SecretKey) -> Result {
         saved_key::refuse_public(key, &genesis)?;
         if node::runtime::decides_alone(&genesis, key.public_key()) && !has_wal(dir)? {
             context.out.note(
-                "warning: this key decides alone. If its chain has run before, do not start this \
+                "warning: this validator has a quorum by itself. If its chain has run before, do not start this \
                  node: use `tintype restore` with a backup, or with the folder of another node",
             );
         }

@@ -77,7 +77,7 @@ fn peers(
     client: &Client,
     own: &api::StatusDocument,
 ) -> Result<Vec<(PublicKey, Vec<String>)>> {
-    let older = "if the node runs an older program than this command, restart it with this one, or join with `tintype init --genesis FILE`";
+    let older = "if the node runs an older release than this command, restart it with this one, or join with `tintype init --genesis FILE`";
     let listed: api::Nodes = client
         .get(api::paths::NODES)
         .map_err(|error| error.help(older))?;

@@ -41,7 +41,7 @@ pub enum KeysCommand {
         #[arg(long, conflicts_with = "new_passphrase_file")]
         remove: bool,
     },
-    /// Say which account a key signs for, after `tx key replace` on another host
+    /// Set the account that a key signs for, after `tx key replace` on another host
     Account {
         /// Name of the key
         name: String,

@@ -23,7 +23,8 @@ use serde_json::Value;
 
 #[derive(Debug, Args)]
 pub struct MigrateArgs {
-    /// Also read blocks from these folders of other nodes, if they got further. None is changed
+    /// Also read blocks from these folders of other nodes, if they have newer ones. The folders are
+    /// not modified
     #[arg(value_name = "FOLDER")]
     pub more: Vec<String>,
     /// Continue after this block [default: the last one]

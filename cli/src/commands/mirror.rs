@@ -33,7 +33,7 @@ pub struct MirrorArgs {
     /// File for SQLite, or postgres://USER@HOST/DATABASE. The tables are created if there are none
     #[arg(required = true, value_name = "FILE|URL")]
     pub database: Option<String>,
-    /// Copy what there is now, and end. With --from, no node is asked
+    /// Copy the existing blocks, then exit. With --from, no node is asked
     #[arg(long)]
     pub once: bool,
     #[command(flatten)]
@@ -53,7 +53,7 @@ pub struct SourceArgs {
 
 #[derive(Debug, Subcommand)]
 pub enum MirrorCommand {
-    /// Compare the tables with the certified state root and blocks, and name the rows that differ
+    /// Compare the tables with the certified state root and blocks, and list the rows that differ
     Verify {
         /// File for SQLite, or postgres://USER@HOST/DATABASE
         #[arg(value_name = "FILE|URL")]

@@ -28,10 +28,10 @@ use std::path::PathBuf;
 
 #[derive(Debug, Args)]
 pub struct NodeArgs {
-    /// Stop when the lock on FILE is released, which means that the launcher has ended
+    /// Stop when the lock on FILE is released, which means that the launcher has exited
     #[arg(long, value_name = "FILE", hide = true)]
     pub until_lock_freed: Option<PathBuf>,
-    /// Execute no block of a higher protocol version, as an older program would
+    /// Refuse blocks of a higher protocol version, as an older binary would
     #[arg(long, value_name = "N", hide = true, value_parser = version::parse_protocol)]
     pub protocol_max: Option<u32>,
     #[command(flatten)]
@@ -49,7 +49,8 @@ pub struct NodeArgs {
     /// The format of the log on standard error; same as `log_format` in tintype.toml
     #[arg(long, value_name = "FORMAT", env = "TINTYPE_LOG_FORMAT")]
     pub log_format: Option<log::json::FormatChoice>,
-    /// Exit with code 78 instead of 1 if another start cannot help, as with a wrong configuration
+    /// Exit with code 78 instead of 1 if a restart cannot help, such as with an invalid
+    /// configuration
     #[arg(long)]
     pub supervised: bool,
 }

@@ -31,9 +31,9 @@ const RECORD_WAIT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Subcommand)]
 pub enum RemoteCommand {
-    /// Name a node. If it answers, it must run the chain of this folder
+    /// Add a remote node. If it is reachable, it must run the chain of this folder
     Add {
-        /// Name by which other commands choose it
+        /// Name to use for the node in other commands
         name: String,
         /// URL of its HTTP API, or HOST:PORT. It may have a proxy's password, as in https://USER:PASSWORD@HOST
         url: String,
@@ -44,7 +44,7 @@ pub enum RemoteCommand {
         #[arg(long, value_name = "FILE")]
         token_file: Option<PathBuf>,
     },
-    /// List the remotes; `tintype status` asks them
+    /// List the remotes; `tintype status` shows their health
     #[command(alias = "ls")]
     List,
     /// Forget a remote

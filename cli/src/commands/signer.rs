@@ -27,7 +27,7 @@ pub struct SignerArgs {
     /// Address on which the nodes reach the signer
     #[arg(long, value_name = "IP:PORT", env = "TINTYPE_SIGNER_LISTEN")]
     pub listen: SocketAddr,
-    /// Public key of a node that may ask, as `tintype init` prints it (repeatable)
+    /// Public key of a node that may request signatures, as `tintype init` prints it (repeatable)
     #[arg(
         long,
         value_name = "KEY",
@@ -39,7 +39,7 @@ pub struct SignerArgs {
     /// Sign from this height on. Give it once, and only if the key has signed nothing there elsewhere
     #[arg(long, value_name = "HEIGHT")]
     pub vote_from: Option<u64>,
-    /// Let another node go on in the middle of a height, because the active one is lost
+    /// Let a spare node take over in the middle of a height, if the active node is lost
     #[arg(long)]
     pub hand_over: bool,
 }

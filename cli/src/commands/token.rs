@@ -19,19 +19,19 @@ use serde_json::json;
 pub enum TokenCommand {
     /// Create a token, and print it once; the node stores only its hash
     Add {
-        /// Name by which you can remove it
+        /// Name of the new token
         name: String,
         /// What it allows
         #[arg(long)]
         scope: Scope,
-        /// Accept the token in this file, which another node has made, in place of a new one
+        /// Accept the token in this file, created on another node, instead of generating one
         #[arg(long, value_name = "FILE")]
         token_file: Option<std::path::PathBuf>,
     },
     /// List the names and scopes of the tokens
     #[command(alias = "ls")]
     List,
-    /// Revoke a token; a running node ends its open streams
+    /// Revoke a token; a running node closes the streams that use it
     #[command(alias = "rm")]
     Remove {
         /// Name of the token

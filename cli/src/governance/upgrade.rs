@@ -50,11 +50,11 @@ pub fn ask(client: &Client) -> Result<Upgrade> {
     match client.get_within(paths::UPGRADE, ANSWER_TIMEOUT) {
         Err(error) if error.code == "not_found" => {
             let message = format!(
-                "{} runs a program that knows no upgrades and supports only protocol 5",
+                "{} runs a release that predates upgrades and supports only protocol 5",
                 client.name()
             );
             Err(unsupported(message)
-                .help("replace the node's program, or ask another node with --node"))
+                .help("update tintype on the node, or ask another node with --node"))
         }
         answer => Ok(answer?),
     }

@@ -296,9 +296,9 @@ impl Names {
         found.ok_or_else(|| {
             let names: Vec<String> = known.into_keys().collect();
             let help = other_case(text, &names).unwrap_or_else(|| match names.as_slice() {
-                [] => "use a whole address".into(),
+                [] => "use a full address".into(),
                 names => format!(
-                    "use a whole address, or one of these names: {}",
+                    "use a full address, or one of these names: {}",
                     names[..names.len().min(NAMES_SHOWN_MAX)].join(", ")
                 ),
             });

@@ -29,7 +29,7 @@ impl FoundNode {
             true => Failure::unreachable(format!("{} is not connected, and does not vote", self.name))
                 .help("start it, and check its `p2p.peers` and the firewall"),
             false => Failure::unreachable(format!("{} has announced no API for other hosts", self.name))
-                .help("name it with `tintype remote add NAME URL`; or give its host this program, and set `http.address` or `http.advertise` there"),
+                .help("add it with `tintype remote add NAME URL`; or update tintype on its host, and set `http.address` or `http.advertise` there"),
         })
     }
 

@@ -229,7 +229,7 @@ pub fn local_nodes(dir: &Path) -> Result<Vec<KnownNode>> {
         true => Testnet::at(dir),
         false => Testnet::open(dir).map_err(|failure| {
             failure.help(
-                "set --dir or TINTYPE_DIR to the folder of a node or a testnet, ask a node with --node URL, or create a testnet with `tintype testnet`; after a lost disk, `tintype node` says how to go on",
+                "set --dir or TINTYPE_DIR to the folder of a node or a testnet, ask a node with --node URL, or create a testnet with `tintype testnet`; after a lost disk, `tintype node` prints the steps to recover",
             )
         })?,
     };

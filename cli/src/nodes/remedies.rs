@@ -21,8 +21,8 @@ use std::{
 
 /// With `:?`, a shell refuses the whole line if the variable is not set.
 const REMOTE_FOLDER: &str = "\"${TINTYPE_DIR:?}\"";
-const MOVE_AWAY: &str = ". Move this folder's content to a folder of the node's user on a disk that \
-                         lasts, and set OLD to that";
+const MOVE_AWAY: &str = ". Move this folder's content to a folder of the node's user on \
+                         persistent storage, and set OLD to that";
 
 /// A remedy, with what to run and where.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

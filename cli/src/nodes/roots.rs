@@ -226,7 +226,7 @@ fn compare_answering(nodes: &[(Client, api::Status)], height: Option<Height>) ->
                 "unreachable",
                 format!("{} has no state root", client.name()),
             )
-            .help("see with `tintype status` whether it is synced")
+            .help("run `tintype status` to check whether it is synced")
         };
         return Err(none_answers(&nodes.iter().map(without).collect::<Vec<_>>()));
     };

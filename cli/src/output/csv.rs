@@ -44,7 +44,7 @@ impl CsvList {
         // A table has no place for these.
         if field("next") != "null" {
             out.note(&format!(
-                "warning: the list goes on at {}; see --help for how to get more",
+                "warning: the list continues at {}; see --help for how to get more",
                 field("next")
             ));
         } else if field("complete") == "false"

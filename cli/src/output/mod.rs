@@ -134,7 +134,9 @@ impl Output {
 
     /// Like [`Self::check_written`], for a command that may have paid and must not be run again.
     pub(crate) fn check_written_after_work(self) -> Result<(), Failure> {
-        self.check_written_with("; the command did its work, and what it sent or changed stands")
+        self.check_written_with(
+            "; the command did its work, and what it sent or changed remains in effect",
+        )
     }
 
     fn check_written_with(self, ending: &str) -> Result<(), Failure> {

@@ -37,5 +37,5 @@ pub fn parse_protocol(text: &str) -> Result<u32, String> {
         .parse()
         .ok()
         .filter(|number| Rules::of(*number).is_ok());
-    known.ok_or_else(|| format!("this program supports protocol versions {OLDEST} to {NEWEST}"))
+    known.ok_or_else(|| format!("this binary supports protocol versions {OLDEST} to {NEWEST}"))
 }

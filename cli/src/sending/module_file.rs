@@ -17,7 +17,7 @@ pub(crate) fn read_code(file: &Path) -> Result<(Vec<u8>, Compiled)> {
         Compiled::new(&code).map_err(|why| why.to_string())
     } else {
         // The engine would quote its first bytes.
-        Err("it is no WebAssembly module".to_owned())
+        Err("it is not a WebAssembly module".to_owned())
     };
     let compiled = compiled.map_err(|why| {
         let message = format!("cannot use {}: {why}", file.display());

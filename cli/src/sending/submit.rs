@@ -183,7 +183,7 @@ impl<'a> Submission<'a> {
         lines.extend(is_repeat.then(|| {
             (
                 "repeated",
-                "yes: this is the first result, and nothing was done again".into(),
+                "yes: this is the first result, and nothing was applied twice".into(),
             )
         }));
         facts.set_movements(self.movements(answer));

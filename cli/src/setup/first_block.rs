@@ -52,7 +52,7 @@ pub fn first_block(
         if status.nodes.iter().all(|node| node.pid.is_none())
             && let Some(first) = testnet.members()?.first()
         {
-            return Err(process::ended(first, "has ended before the first block"));
+            return Err(process::ended(first, "exited before the first block"));
         }
         if Instant::now() > deadline {
             let problems = status.nodes.iter();

@@ -23,7 +23,8 @@ pub struct InitArgs {
     /// Join the chain of this genesis.json; the file is copied into the folder
     #[arg(long, value_name = "FILE")]
     pub genesis: Option<PathBuf>,
-    /// Use this saved key, and no new one. If its chain has begun, a validator first learns from the others where it may vote
+    /// Use this saved key instead of generating one. If its chain has begun, a validator first
+    /// learns from the others where it may vote
     #[arg(long, value_name = "FILE")]
     pub key: Option<PathBuf>,
     #[command(flatten)]

@@ -37,7 +37,7 @@ pub struct SettingsArgs {
     /// Address of the HTTP API; 0.0.0.0:26001 opens it to other hosts [default: 127.0.0.1:26001]
     #[arg(long, value_name = "IP:PORT")]
     http: Option<SocketAddr>,
-    /// Host name under which the HTTP API is asked, as by a proxy (repeatable)
+    /// Host name that clients or a proxy use to reach the HTTP API (repeatable)
     #[arg(long, value_name = "NAME")]
     allowed_host: Vec<String>,
     /// Origin whose web pages may use the HTTP API, such as http://localhost:3000 (repeatable)

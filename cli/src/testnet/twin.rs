@@ -40,7 +40,7 @@ pub fn find(testnet: &Testnet) -> Result<Option<String>> {
         Some(Occupant::SameChain { port }) => port,
         Some(Occupant::Silent { port }) if running.is_empty() => {
             return Ok(Some(format!(
-                "port {port} is in use by a program that does not answer, maybe a paused node of \
+                "port {port} is in use by a process that does not respond, maybe a paused node of \
                  this chain outside {dir}; all nodes move to other ports"
             )));
         }

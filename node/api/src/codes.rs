@@ -103,10 +103,9 @@ const fn upgrade(error: &UpgradeError) -> ErrorCode {
             "not_an_approval",
             "create one with `tintype tx upgrade --sign-only`",
         ),
-        UpgradeError::Unsupported(_) => (
-            "unsupported_protocol",
-            "replace the program of this node first",
-        ),
+        UpgradeError::Unsupported(_) => {
+            ("unsupported_protocol", "update tintype on this node first")
+        }
         UpgradeError::NotNewer { .. } => (
             "nothing_to_change",
             "a chain never returns to an older version",
@@ -141,7 +140,7 @@ fn inadmissible(reason: &Inadmissible) -> ErrorCode {
         Inadmissible::Fee { .. } => code(
             StatusCode::CONFLICT,
             "insufficient_for_fee",
-            "transfer something to the sender first; `tintype query fees` shows the prices",
+            "fund the sender's account first; `tintype query fees` shows the prices",
         ),
         Inadmissible::Report(_) => code(
             StatusCode::CONFLICT,
@@ -151,7 +150,7 @@ fn inadmissible(reason: &Inadmissible) -> ErrorCode {
         Inadmissible::Unreadable(_) => code(
             StatusCode::INTERNAL_SERVER_ERROR,
             "unreadable_state",
-            "use another node, and check the version of this node's program",
+            "use another node, and check which version of tintype this node runs",
         ),
         Inadmissible::Expired { .. } => code(
             StatusCode::CONFLICT,
@@ -224,7 +223,7 @@ pub(super) const fn outcome(outcome: Outcome) -> Option<(&'static str, &'static 
         Code::Applied => return None,
         Code::InsufficientBalance => (
             "insufficient_balance",
-            "send less, or transfer something to the sender first",
+            "send less, or fund the sender's account first",
         ),
         Code::BalanceOverflow => ("balance_overflow", "send less, or to another account"),
         Code::SpaceExists => (
@@ -257,7 +256,7 @@ pub(super) const fn outcome(outcome: Outcome) -> Option<(&'static str, &'static 
         ),
         Code::InsufficientForDeposit => (
             "insufficient_for_deposit",
-            "send less, or transfer something to the sender first; /v1/parameters shows the `entry_deposit`",
+            "send less, or fund the sender's account first; /v1/parameters shows the `entry_deposit`",
         ),
         Code::TooManyChanges => (
             "too_many_changes",

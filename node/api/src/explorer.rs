@@ -113,7 +113,7 @@ async fn page_with_news(api: &Api, page: &[u8]) -> String {
     let news = match status {
         // A browser sends no token for the page.
         _ if api.config.require_token || api.node.is_private() => CONNECTING,
-        Ok(status) if status.stands_still_seconds.is_some() => "The chain stands still.",
+        Ok(status) if status.stands_still_seconds.is_some() => "The chain is stalled.",
         Ok(status) if status.ready && is_recent(status.block_time) => "The chain is running.",
         _ => CONNECTING,
     };

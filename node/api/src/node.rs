@@ -38,7 +38,7 @@ pub(super) fn ready(node: &dyn NodeView, _: &Call) -> ApiResult<types::Ready> {
     Err(ApiError::not_ready(why_not_ready(&status)))
 }
 
-#[utoipa::path(get, path = "/caught-up", tag = "node", summary = "Check that the node is as far as its peers", responses(
+#[utoipa::path(get, path = "/caught-up", tag = "node", summary = "Check that the node has caught up with its peers", responses(
     (status = 200, description = "The node follows the chain, or waits with its peers for a quorum", body = types::Health),
     (status = 503, description = "The node is behind, has no peer, or disagrees with the chain", body = types::ErrorDocument),
 ))]
@@ -66,7 +66,7 @@ fn why_not_ready(status: &types::Status) -> String {
         && !status.sync.as_ref().is_some_and(is_snapshot)
     {
         return format!(
-            "no block has become final for {seconds} s; the node is at height {height} and has {} peers. {}",
+            "the chain has been stalled for {seconds} s; the node is at height {height} and has {} peers. {}",
             status.peers,
             status.problems.join(". ")
         );
@@ -148,7 +148,7 @@ pub(super) fn peers(node: &dyn NodeView, call: &Call) -> ApiResult<types::Peers>
 }
 
 #[utoipa::path(get, path = types::paths::NODES, tag = "node", summary = "List the validators and members with their addresses", responses(
-    (status = 200, description = "What each node has signed of itself, as far as this one has heard", body = types::Nodes),
+    (status = 200, description = "The signed node records that this node has received", body = types::Nodes),
 ))]
 pub(super) fn nodes(node: &dyn NodeView, call: &Call) -> ApiResult<types::Nodes> {
     let NoQuery {} = call.query()?;
@@ -178,8 +178,8 @@ pub(super) fn members(node: &dyn NodeView, call: &Call) -> ApiResult<types::Memb
     Ok(Json(document))
 }
 
-#[utoipa::path(get, path = types::paths::CHARTS, tag = "node", summary = "Show figures of the last hour", responses(
-    (status = 200, description = "Figures of the last hour", body = types::Charts),
+#[utoipa::path(get, path = types::paths::CHARTS, tag = "node", summary = "Show metrics of the last hour", responses(
+    (status = 200, description = "Metrics of the last hour", body = types::Charts),
 ))]
 pub(super) fn charts(node: &dyn NodeView, call: &Call) -> ApiResult<types::Charts> {
     let NoQuery {} = call.query()?;

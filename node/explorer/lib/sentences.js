@@ -28,7 +28,7 @@ const REASONS = {
   too_many_entries: 'the owner has too many entries',
   not_a_validator: 'only validators may do this',
   already_approved: 'it had approved this before',
-  unsound_change: 'the network could not go on with this change',
+  unsound_change: 'the network could not continue with this change',
   insufficient_for_deposit: 'the balance does not cover the deposit',
   too_many_changes: 'it has suggested too many changes',
   not_the_impersonator: 'the sender may not act as others',
@@ -151,7 +151,7 @@ function wordsFor(operation, names) {
   const action = actionOf(operation);
   if (isOnProgram(action)) return wordsForProgram(action, operation, names);
   const meant = action ?? operation;
-  return OPERATIONS[meant.kind]?.(meant, names) ?? ['did', 'do', ' something that this page does not know'];
+  return OPERATIONS[meant.kind]?.(meant, names) ?? ['ran', 'run', ' an unrecognized operation'];
 }
 
 /** The operations that a sentence lists. Each payment has its `memo`. @type {(all: any[]) => any[]} */

@@ -17,7 +17,7 @@ const STOP_MS = 1500;
 /** Why nodes do not vote: "node1 is down", "node1 and node2 are down". @type {Partial<Record<Condition, [string, string]>>} */
 const TROUBLES = {
   diverged: ['has left the chain', 'have left the chain'],
-  outdated: ['needs a newer program', 'need a newer program'],
+  outdated: ['needs a newer binary', 'need a newer binary'],
   down: ['is down', 'are down'],
   absent: ['does not vote', 'do not vote'],
   lost: ['does not answer this page', 'do not answer this page'],
@@ -97,7 +97,7 @@ function describeChain({ nodes, tolerance, validatorsNeeded, last, now, problems
   const isRecent = !last || now < last.arrived + SHORT_PAUSE_MS;
   const isRunning = isRecent && !standsStill && reachable.some(({ condition }) => ['votes', 'follows', 'running'].includes(condition));
   const connecting = standsStill
-    ? [{ text: 'The chain stands still.', isWrong: true }]
+    ? [{ text: 'The chain is stalled.', isWrong: true }]
     : [{ text: isRunning ? RUNNING : 'Connecting to the network…' }];
   // Before the genesis time, the nodes say what they wait for.
   if (!last && problems[0] && reachable.every(({ height }) => height === 0)) {
@@ -121,7 +121,7 @@ function describeChain({ nodes, tolerance, validatorsNeeded, last, now, problems
   if (idle > PAUSE_MAX_MS || (standsStill && !isRecent)) {
     const troubles = describe(validators);
     const why = troubles.length > 0 ? [...troubles, { text: '.' }] : [{ text: asSentence(problems[0]) }];
-    return [{ text: 'The chain stands still. ', isWrong: true }, ...why];
+    return [{ text: 'The chain is stalled. ', isWrong: true }, ...why];
   }
   const others = describe(validators.filter((node) => !absent.includes(node)));
   const also = others.length > 0 ? [{ text: ' ' }, ...others, { text: '.' }] : [];

@@ -93,7 +93,7 @@ test('while a page opens, it says no less than before, and shows no old block as
   await shows(page, /would survive.*proposed block/s);
   const shown = await page.evaluate(() => [.../** @type {any} */ (globalThis).shown].join('\n'));
   assert.match(shown, /The chain is running/);
-  assert.doesNotMatch(shown, /Connecting|stands still|stopped|\d s ago|0 validators|still to come|[0-9a-f]{8} proposed/);
+  assert.doesNotMatch(shown, /Connecting|is stalled|stopped|\d s ago|0 validators|does not exist yet|[0-9a-f]{8} proposed/);
 });
 
 test('a search that is sent before the chain is known is answered later', async (t) => {
@@ -144,7 +144,7 @@ test('older transactions are added to a history, as far as it goes', async (t) =
   await rows.nth(129).waitFor();
   await older.waitFor({ state: 'detached' });
   assert.equal(await rows.count(), 130);
-  await page.getByRole('link', { name: 'as a node tells it' }).click();
+  await page.getByRole('link', { name: 'as reported by a node' }).click();
   await shows(page, 'This page trusts', 'h1');
   await page.goBack();
   await rows.nth(129).waitFor();
@@ -212,7 +212,7 @@ test('lying nodes do not deceive a page that knows the chain', async (t) => {
   await page.unrouteAll({ behavior: 'ignoreErrors' });
   await page.route('**/v1/accounts/**', (route) => route.fulfill({ status: 404, json: { error: { code: 'not_found', message: 'no' } } }));
   await page.goto(`${testnet.url}/#/account/${bob}`);
-  await shows(page, 'The nodes say that there is no such thing', 'h1');
+  await shows(page, 'Not found, according to the nodes', 'h1');
   await shows(page, 'not verified');
   await shows(await open(t, `chain=${other}`), 'This node belongs to another chain', 'h1');
 });
@@ -368,11 +368,11 @@ test('the page shows which nodes failed, and outlives its own', async (t) => {
   await shows(single, /node0.*so far/, '[aria-label=Outages]');
   await single.goto('about:blank');
   await testnet.run('testnet', 'kill', 'node1');
-  await shows(page, /The chain (stands still|has stopped)\. .*node1/, 'h1');
+  await shows(page, /The chain (is stalled|has stopped)\. .*node1/, 'h1');
   const { id } = await testnet.run('tx', 'transfer', 'alice', 'bob', '77', '--no-wait');
   await page.locator('.live tr').filter({ hasText: 'alice wants to send 77 to bob' }).filter({ hasText: 'waiting' }).waitFor();
   await page.goto(`${testnet.url}/#/account/${bob}`);
-  await shows(page, /The chain (stands still|has stopped)/, '.alarm');
+  await shows(page, /The chain (is stalled|has stopped)/, '.alarm');
   await shows(page, /Waiting for a block.*alice wants to send 77 to bob/s);
   await page.goto(`${testnet.url}/#/transaction/${id}`);
   await shows(page, 'alice wants to send 77 to bob', 'h1');

@@ -29,7 +29,7 @@ export function agreement(network) {
     'every node at every snapshot height',
     network.agreement.heights.length > 0
       ? agreementGrid(network)
-      : empty('Nodes compare their states at snapshot heights. The first one is still to come.'),
+      : empty('Nodes compare their states at snapshot heights. The first snapshot does not exist yet.'),
     areEqual(network) && h('p', { class: 'caption' }, `All state roots are equal${extent}.`),
     links.length > 0 && h('p', { class: 'pager' }, links, more > 0 && h('span', null, `and ${count(more)} more`)),
   );

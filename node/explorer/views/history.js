@@ -48,7 +48,7 @@ export const history = {
 
   /** @type {(context: Context, past: any, title: string) => Content} */
   show({ names, local, reload, route }, { error, transactions: found, next, missing, from_height, to_height }, title) {
-    if (!found) return card('list', title, null, empty(`The node cannot say this: ${error.message}.`));
+    if (!found) return card('list', title, null, empty(`The node cannot provide this history: ${error.message}.`));
     const more = () => {
       local.wantsOlder = true;
       reload();
@@ -57,7 +57,7 @@ export const history = {
     const isCut = missing.length > 0;
     const gaps = listed(missing.map(({ from, to }) => `${count(from)} to ${count(to)}`)).join('');
     const begins = from_height > 1 ? `begins at block ${count(from_height)}` : 'is incomplete';
-    const note = [`up to block ${count(last)} · `, h('a', { href: link('verification') }, 'as a node tells it')];
+    const note = [`up to block ${count(last)} · `, h('a', { href: link('verification') }, 'as reported by a node')];
     return card(
       'list',
       title,

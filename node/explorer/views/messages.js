@@ -10,23 +10,23 @@ export const notFound = () => heading('There is no such page', h('a', { href: li
 
 /** Titles for errors of the nodes, by their codes. @type {Record<string, string>} */
 const TITLES = {
-  not_found: 'The nodes say that there is no such thing',
-  pruned: 'This is not kept any more',
-  future_height: 'This block is still to come',
+  not_found: 'Not found, according to the nodes',
+  pruned: 'This data is no longer stored',
+  future_height: 'This block does not exist yet',
   unreachable: 'No node answers',
   verification_failed: 'The nodes gave a wrong answer',
-  ambiguous_prefix: 'Several have these first digits',
+  ambiguous_prefix: 'This prefix is ambiguous',
 };
 
 /** @type {(error: any, context: Context) => Content} */
 export function failure({ code, message, help, details }, context) {
   const { chain } = context;
   if (details?.protocol) {
-    return heading(`This page does not know protocol ${details.protocol}`, 'Reload it from a node whose program supports this protocol.');
+    return heading(`This page does not know protocol ${details.protocol}`, 'Reload it from a node whose binary supports this protocol.');
   }
   // A node can prove that something does not exist.
   const isProven = code === 'not_found' && Boolean(details?.verified);
-  const title = isProven ? 'There is no such thing' : (TITLES[code] ?? 'This did not work');
+  const title = isProven ? 'Not found' : (TITLES[code] ?? 'This did not work');
   return heading(
     h('span', { class: code === 'verification_failed' ? 'bad' : null }, title),
     `${asSentence(`${message}`)} ${asSentence(`${help ?? ''}`)}`,

@@ -18,7 +18,7 @@ import { block, card, command, empty, rows, timeCell } from './parts.js';
 const LENGTH = 25;
 const KIND_LENGTH_MAX = 40;
 
-const unproven = () => h('a', { href: link('verification') }, 'the word of a node');
+const unproven = () => h('a', { href: link('verification') }, 'as reported by a node');
 
 /** "fee of 20 from alice to dave", as on the command line. @type {(movement: Movement, names: Names) => Content} */
 const words = ({ kind, from, to, amount }, names) => [

@@ -43,7 +43,7 @@ export const nodes = {
 
 /** @type {(network: Summary) => string} */
 function describeTolerance({ tolerance, nodes }) {
-  if (!tolerance) return 'Who is absent is unknown: no node that this page can ask tells it.';
+  if (!tolerance) return 'Who is absent is unknown: no reachable node reports it.';
   const { total_power, absent_power, spare_power, source, url } = tolerance;
   const spare = spare_power < 0 ? `which is ${count(-spare_power)} too much` : `and ${count(spare_power)} more may fail`;
   const name = nodes.find((node) => node.url === url)?.name;
@@ -77,7 +77,7 @@ function unseen(nodes) {
   const lines = nodes
     .filter(({ url, since, isSeen, barrier }) => url === null || barrier || (since !== null && !isSeen))
     .map((node) => [h('p', null, foreign(node.name), ' ', barrierOf(node)), node.barrier === 'locked' && tokenForm(`${node.url}`)]);
-  return lines.length > 0 && card('text', 'Nodes that this page cannot ask', 'they may run and vote all the same', lines);
+  return lines.length > 0 && card('text', 'Nodes that this page cannot ask', 'they may still be running and voting', lines);
 }
 
 /** @type {(node: NetworkNode) => Content} */

@@ -77,7 +77,7 @@ function figures({ last, now, speed, chain, nodes }) {
     .flatMap((part, index) => [index > 0 && ' · ', part]);
 }
 
-const invitation = h('p', { class: 'caption' }, 'Nothing waits. To see transactions flow: ', command('tintype bench --rate 50'));
+const invitation = h('p', { class: 'caption' }, 'No pending transactions. To see transactions flow: ', command('tintype bench --rate 50'));
 
 /** @type {(network: Summary) => string} */
 function legend({ bars }) {
@@ -143,7 +143,7 @@ function lastBlock({ network, names }) {
 function liveTransactions({ network, names }) {
   const busy = network.speed.transactions > 5;
   const note = network.isHeld ? 'paused while you read' : busy ? 'a sample of them' : 'newest first';
-  const nothing = empty('Nothing was sent lately. Try ', command('tintype tx transfer alice bob 5'));
+  const nothing = empty('No recent transactions. Try ', command('tintype tx transfer alice bob 5'));
   const list = network.transactions.slice(0, TRANSACTIONS);
   const isDemo = list.some(({ operations = [] }) => operations.some(({ space }) => space === DEMO));
   const demo = isDemo && h('p', { class: 'caption' }, h('a', { href: link('space', DEMO) }, 'See the data of the demo'));

@@ -40,7 +40,7 @@ export const record = {
       h(
         'div',
         { class: 'column two-thirds' },
-        card('list', 'Value', value === null ? `${size(bytes)} that are no text` : size(bytes), h('pre', { dir: 'auto' }, shown)),
+        card('list', 'Value', value === null ? `${size(bytes)} of binary data` : size(bytes), h('pre', { dir: 'auto' }, shown)),
         history.show(context, past, 'Who wrote it'),
       ),
     ];

@@ -121,7 +121,7 @@ export const results = {
       found.length > 0
         ? card('list', 'Results', null, table('Results', rows))
         : empty(
-            'One can search for the height or hash of a block, the id of a transaction, an address, a public key, the name of an account, space or program, and a key: ',
+            'You can search for the height or hash of a block, the id of a transaction, an address, a public key, the name of an account, space or program, and a key: ',
             h('code', null, 'notes/hello'),
             '.',
           ),

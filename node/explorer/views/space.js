@@ -43,7 +43,7 @@ export const space = {
       ['owner', isProgram ? ['the program ', program(name, route.at)] : account(owner, names, route.at)],
       ['others who may write', writers.length > 0 ? listed(firstOf(accounts(writers, names, route.at), 10)) : 'none'],
       // The page proves its own records, but not how many others there are.
-      ['records', page.next_after === null ? count(page.records.length) : records && `${count(records)}, as a node counts them`],
+      ['records', page.next_after === null ? count(page.records.length) : records && `${count(records)}, as counted by a node`],
       ['changes so far', count(changes)],
     ]);
     return [

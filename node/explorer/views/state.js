@@ -56,7 +56,7 @@ export const state = {
       h(
         'div',
         { class: 'column half' },
-        list.show(context, 'Spaces', spaces.spaces.map(spaceRow), spaces.next_after !== null, noSpaces, 'records as a node counts them'),
+        list.show(context, 'Spaces', spaces.spaces.map(spaceRow), spaces.next_after !== null, noSpaces, 'records as counted by a node'),
         heights.length > 0 && earlier(heights, route.at),
       ),
       h('div', { class: 'column half' }, list.show(context, 'Accounts', accounts.map(accountRow), hasMore, 'There are none.')),

@@ -45,7 +45,7 @@ export const transaction = {
       committed: ['Final in block ', height && block(height)],
       failed: height ? ['Without effect in block ', block(height)] : 'In no block',
       pending: `Waiting for a block${until}`,
-      unknown: 'Nobody here knows what becomes of it',
+      unknown: 'Its outcome is unknown',
     }[/** @type {string} */ (status)];
     return [
       heading(

@@ -152,7 +152,7 @@ impl fmt::Display for Alarm {
                 f,
                 "block {block:.8} at height {height} is final with state root {certified:.8}, but this node's execution finds it invalid: {reason}. \
                  The node has stopped voting. `tintype diff` shows how its state differs from another node's. Restart the node: it then \
-                 rebuilds its state from its snapshot and blocks. If it diverges again, check the version of its program and its hardware"
+                 rebuilds its state from its snapshot and blocks. If it diverges again, check its tintype version and its hardware"
             ),
             Self::PeerDiffers {
                 peer,
@@ -191,7 +191,7 @@ impl fmt::Display for Alarm {
                 waiting_for,
             } => write!(
                 f,
-                "no block has become final for a long time: height {height} waits for {waiting_for}"
+                "the chain is stalled: height {height} waits for {waiting_for}"
             ),
             Self::NeedsUpgrade {
                 height,
@@ -199,8 +199,8 @@ impl fmt::Display for Alarm {
                 supported,
             } => write!(
                 f,
-                "the chain was upgraded: block {height} needs protocol version {needed}, and this program supports versions up to \
-                 {supported}. Replace the program and start the node again; it continues with its data"
+                "the chain was upgraded: block {height} needs protocol version {needed}, and this binary supports versions up to \
+                 {supported}. Install a newer tintype and restart the node; it keeps its data"
             ),
             Self::ClockWrong { problem, .. } => f.write_str(problem),
             Self::CannotFollow { why, .. } => {

@@ -99,10 +99,10 @@ fn no_blocks(observed: &Observations) -> Option<String> {
         }
         _ if !observed.is_left_behind => None,
         _ if observed.has_next => Some(format!(
-            "the chain has gone on, but no peer sends block {next}, although some claim to have it"
+            "the chain has advanced, but no peer sends block {next}, although some claim to have it"
         )),
         _ => Some(format!(
-            "the chain has gone on, but no peer has block {next} any more, and none offers a snapshot"
+            "the chain has advanced, but no peer has block {next} any more, and none offers a snapshot"
         )),
     }
 }

@@ -39,7 +39,7 @@ impl Diagnosis {
                 .push(format!("this node cannot follow the chain: {why}"));
         } else if let (Some(height), Some(what)) = (node.stalled_height, &node.waiting_for) {
             self.problems.push(format!(
-                "no block becomes final: height {height} waits for {what}"
+                "the chain is stalled: height {height} waits for {what}"
             ));
         }
         if node.before_genesis.is_some() {

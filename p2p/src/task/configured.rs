@@ -64,7 +64,7 @@ impl Target {
         {
             tracing::warn!(
                 address = %self.address, configured = %named, obtained = %peer,
-                "a configured peer has another peer id than configured, and counts as a stranger. \
+                "a configured peer has an unexpected peer id, and is treated as an unknown peer. \
                  If its key was replaced, change or remove `/p2p/ID` in its address"
             );
         }

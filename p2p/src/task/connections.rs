@@ -368,7 +368,7 @@ impl Task {
             .and_then(|c| c.software.as_ref());
         let is_newer = software.is_some_and(|theirs| theirs.chain_protocol > self.chain_protocol);
         if is_newer && matches!(fault, Fault::Malformed | Fault::Rejected) {
-            tracing::debug!(peer = %id, ?fault, "not counted against a peer with a newer program");
+            tracing::debug!(peer = %id, ?fault, "not counted against a peer with a newer binary");
             return;
         }
         let Outcome::Block { forgotten } = self.faults.count(id, fault, Instant::now()) else {

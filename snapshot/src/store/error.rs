@@ -89,7 +89,7 @@ fn help(error: &io::Error) -> &'static str {
         io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => {
             "give the user that runs the node write access"
         }
-        io::ErrorKind::NotFound => "check that no other program changes this folder",
+        io::ErrorKind::NotFound => "check that no other process changes this folder",
         _ => "check the disk, then start the node again",
     }
 }

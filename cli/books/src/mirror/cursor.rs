@@ -173,7 +173,7 @@ pub(super) fn read(database: &mut dyn Database) -> Result<Option<LightBlock>> {
         return Ok(None);
     };
     if let Some(format) = row[0].number().filter(|format| *format > FORMAT) {
-        let message = format!("the mirror has format {format}, and this program knows {FORMAT}");
+        let message = format!("the mirror has format {format}, but this binary supports {FORMAT}");
         return Err(Error::failed("newer_format", message).help("use a newer version of tintype"));
     }
     let block = row

@@ -14,7 +14,7 @@ pub(super) fn open(place: &str, writes: bool) -> Result<Box<dyn Database>> {
         #[cfg(not(feature = "postgres"))]
         Some(("postgres" | "postgresql", _)) => Err(Error::failed(
             "no_postgres",
-            "this program was built without PostgreSQL",
+            "this binary was built without PostgreSQL",
         )
         .help("install it with `cargo install --locked --path cli --features postgres`")),
         Some((scheme, _)) => Err(Error::failed(

@@ -113,7 +113,7 @@ fn no_header(head: &[u8], columns: &[&str]) -> client::Error {
     }
     if head.windows(2).any(|pair| pair == b"{\"") {
         return invalid("it has text before its JSON")
-            .help("delete what stands before the first bracket");
+            .help("delete the text before the first bracket");
     }
     let wanted: Vec<String> = columns.iter().map(|name| format!("`{name}`")).collect();
     invalid(format_args!(

@@ -115,7 +115,7 @@ impl Sources {
         versions::check_files(dir).map_err(store_error)?;
         if dir.is_running() {
             self.warnings.push(format!(
-                "the node of {name} is still running, so the old chain may go on"
+                "the node of {name} is still running, so the old chain may continue"
             ));
         }
         self.add_snapshots(dir, &name, options)?;

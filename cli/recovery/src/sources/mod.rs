@@ -193,7 +193,7 @@ impl Sources {
         }
         let message = match lacking.last().map(|hole| hole.end()) {
             Some(last) => format!("{name} lacks block {last}, after which the other sources begin"),
-            None => format!("{name} has no block of this chain's past"),
+            None => format!("{name} contains no block of this chain's earlier history"),
         };
         Err(not_found(message).help("first name a source that has this block, or leave out --past"))
     }

@@ -37,11 +37,11 @@ use serde_json::json;
 
 const NEW_LINE: &str =
     "get a new line from `tintype invite`, and run this again with the same --dir";
-const AGAIN: &str = "run the same command again to go on";
+const AGAIN: &str = "run the same command again to resume";
 
 #[derive(Debug, Args)]
 pub struct JoinArgs {
-    /// What `tintype invite` has printed. Get it from somebody you trust
+    /// Invitation printed by `tintype invite`. Get it from somebody you trust
     pub line: String,
     #[command(flatten)]
     pub init: InitArgs,
@@ -267,7 +267,7 @@ fn visit_peers(
             format!("check the firewall, or add --peer HOST:PORT; if the nodes have moved, {NEW_LINE}")
         })),
         BootstrapError::NoGenesis => Failure::unreachable(error.to_string()).help(
-            "older programs do not send it: copy genesis.json from a node, and add --genesis FILE",
+            "older releases do not send it: copy genesis.json from a node, and add --genesis FILE",
         ),
         BootstrapError::Past(cause) => match cause.kind() {
             std::io::ErrorKind::InvalidData => {

@@ -30,7 +30,7 @@ pub enum ProgramCommand {
         #[arg(id = "project", value_name = "FOLDER")]
         folder: PathBuf,
     },
-    /// Compile a project to FOLDER/NAME.wasm, and check that a chain would take it
+    /// Compile a project to FOLDER/NAME.wasm, and check that a chain would accept it
     Build {
         /// Folder of the project
         #[arg(id = "project", value_name = "FOLDER", default_value = ".")]
@@ -42,7 +42,7 @@ pub enum ProgramCommand {
         /// Folder of the SDK
         sdk: PathBuf,
     },
-    /// Put a program on the chain, or replace the code of your own. Its records and balance stay
+    /// Deploy a program, or update one that you own. An update keeps its records and balance
     Deploy {
         /// Name of the program, and of its space
         name: String,
@@ -71,7 +71,7 @@ pub enum ProgramCommand {
         #[command(flatten)]
         send: SendArgs,
     },
-    /// Run a method that only reads, without a transaction. The result is the node's word
+    /// Call a read-only method without a transaction. The result is not verified
     Query {
         /// Name of the program
         name: String,
@@ -80,7 +80,7 @@ pub enum ProgramCommand {
         /// Its arguments
         #[arg(value_name = "JSON", allow_negative_numbers = true)]
         arguments: Option<String>,
-        /// Account that the method takes for its caller: a name or an address
+        /// Account to call the method as: a name or an address
         #[arg(long, value_name = "NAME")]
         from: Option<String>,
         /// Answer only from this height or a later one, such as that of your last transaction
@@ -103,7 +103,7 @@ pub enum ProgramCommand {
         #[command(flatten)]
         send: SendArgs,
     },
-    /// Give up the right to replace a program's code, for good
+    /// Permanently give up the right to replace a program's code
     Renounce {
         /// Name of the program
         name: String,
@@ -179,7 +179,7 @@ pub fn run(context: &Context, command: &ProgramCommand) -> Result {
             give_program(context, send, name, account)
         }
         ProgramCommand::Renounce { name, send } => {
-            let question = format!("Nobody can ever fix or replace {name} afterwards. Go on?");
+            let question = format!("Nobody can ever fix or replace {name} afterwards. Continue?");
             if !send.yes && !send.dry_run && !context.out.confirm(&question) {
                 return Err(Failure::failed("cancelled", "nothing was sent"));
             }

@@ -28,10 +28,12 @@ pub struct HostArgs {
     /// A validator of the new chain (repeatable). All members give the same list
     #[arg(long, value_name = "NAME=PUBLIC_KEY[=POWER]", value_parser = parse_validator, requires = "label", conflicts_with_all = ["validators", "validator_key", "base_port"])]
     pub validator: Vec<GenesisValidator>,
-    /// Public key of a further node that may connect to a private chain, such as the new node of a signer (repeatable). All give the same
+    /// Public key of a further node that may connect to a private chain, such as the new node of a
+    /// signer (repeatable). All members must pass the same list
     #[arg(long, value_name = "KEY", requires = "label")]
     pub member: Vec<PublicKey>,
-    /// Name of this attempt. All members give the same, and never one that was used before
+    /// Name of this attempt. All members must pass the same name, which must not have been used
+    /// before
     #[arg(long, value_name = "TEXT", requires = "validator", conflicts_with_all = ["validators", "validator_key", "base_port"], value_parser = NonEmptyStringValueParser::new())]
     pub label: Option<String>,
     /// This member's secret key. The tintype.toml and the remotes beside it are taken over, and its folder is marked as replaced [default: the key in --dir]

@@ -52,10 +52,10 @@ pub struct RestoreArgs {
     /// Key file of a validator of the new network (repeatable). Its old folder is marked as replaced. The other validators get new keys
     #[arg(long, value_name = "FILE")]
     pub validator_key: Vec<PathBuf>,
-    /// Use ports from this one on, two per node [default: free ports from 26000]
+    /// First port to use, with two ports per node [default: free ports from 26000]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1024..))]
     pub base_port: Option<u16>,
-    /// What to do with the pending transactions. With --to-height they are dropped unless you ask
+    /// What to do with the pending transactions. With --to-height they are dropped by default
     #[arg(
         long,
         value_enum,

@@ -29,10 +29,11 @@ pub struct StatusArgs {
     /// Fail only if one of these nodes does not answer or is not synced, whatever it reports of others
     #[arg(long)]
     pub ready: bool,
-    /// Ask again for up to this long, until the command would succeed and each validator has answered or cast a new vote
+    /// Retry for up to this long, until the command would succeed and each validator has answered
+    /// or cast a new vote
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(0..=86_400))]
     pub wait: Option<u64>,
-    /// List each node's peers: who is connected, from where, and as what
+    /// List each node's peers: their identities, addresses and roles
     #[arg(long, conflicts_with_all = ["watch", "ready", "wait"])]
     pub peers: bool,
 }
@@ -125,7 +126,7 @@ fn check_health(status: &NetworkStatus) -> Result {
     match troubles(status, trouble) {
         None => Ok(()),
         Some(message) => Err(Failure::failed("unhealthy", message)
-            .help("take the first remedy whose condition holds, and look again")),
+            .help("follow the first remedy that applies, then check the status again")),
     }
 }
 

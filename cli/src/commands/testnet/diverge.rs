@@ -43,7 +43,7 @@ pub(super) fn run(context: &Context, args: &DivergeArgs) -> Result {
     let client = context.client_for(name)?;
     if !reaches_quorum_of_others(name, &testnet, &status, &client)? {
         let message = format!(
-            "the other validators are no quorum without {name}, so no block would show the difference"
+            "the other validators have no quorum without {name}, so no block would show the difference"
         );
         return Err(Failure::failed("cannot_diverge", message).help(
 "follow the remedies of `tintype testnet status`, or diverge a new node from `tintype testnet add`"));

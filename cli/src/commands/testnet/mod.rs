@@ -64,7 +64,7 @@ pub enum TestnetCommand {
     Partition(faults::PartitionArgs),
     /// Delay links between nodes, or limit their rate
     Link(faults::LinkArgs),
-    /// End the partition and all limits on links
+    /// Remove the partition and all link limits
     Heal,
     /// Change one balance in a node's state, as bad memory would. A restart repairs the node
     Diverge(diverge::DivergeArgs),

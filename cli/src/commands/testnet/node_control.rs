@@ -24,7 +24,7 @@ pub struct NameArgs {
 pub struct StartArgs {
     /// Name of the node
     pub name: String,
-    /// Start although a restore has replaced the node's chain, and remove that mark
+    /// Start even if a restore has replaced the node's chain, and remove that mark
     #[arg(long)]
     pub resume_replaced: bool,
 }

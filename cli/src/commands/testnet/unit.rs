@@ -20,7 +20,7 @@ pub struct UnitArgs {
     /// Give amounts this unit, such as EUR. It is set once
     #[arg(long, value_name = "SYMBOL", requires = "decimals")]
     unit: Option<String>,
-    /// Digits of --unit after the point. With 2, the amount 1250 is 12.50
+    /// Decimal places of --unit. With 2, the amount 1250 is 12.50
     #[arg(long, value_name = "N", requires = "unit")]
     decimals: Option<u8>,
 }

@@ -61,7 +61,8 @@ pub struct UpArgs {
     /// Protocol version that a new testnet begins with; a fork keeps that of its source [default: the newest]
     #[arg(long, value_name = "N", conflicts_with = "fork", value_parser = crate::output::version::parse_protocol)]
     pub protocol: Option<u32>,
-    /// Use ports from this one on, two per node; also moves an existing testnet [default: free ports from 26000]
+    /// First port to use, with two ports per node; also moves an existing testnet [default: free
+    /// ports from 26000]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1024..))]
     pub base_port: Option<u16>,
     /// Start with the state of another network: an exported snapshot, or the URL of a node. alice, bob, carol and dave get their usual
@@ -83,7 +84,7 @@ pub struct UpArgs {
     /// Delete the existing nodes and genesis, and start a new chain
     #[arg(long)]
     pub fresh: bool,
-    /// Start although a restore has replaced this chain, and remove the marks of its nodes
+    /// Start even if a restore has replaced this chain, and remove the marks of its nodes
     #[arg(long)]
     pub resume_replaced: bool,
     /// Open the explorer in the browser

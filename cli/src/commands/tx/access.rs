@@ -24,7 +24,7 @@ pub enum MemberCommand {
         #[arg(id = "member", value_name = "KEY")]
         key: String,
     },
-    /// End a node's connections to a private network
+    /// Remove a node from a private network, and disconnect it
     Remove {
         /// Public key of the node, or its name in a testnet or in the folder of a node
         #[arg(id = "member", value_name = "KEY")]
@@ -34,7 +34,8 @@ pub enum MemberCommand {
 
 #[derive(Debug, Subcommand)]
 pub enum KeyCommand {
-    /// Let another key sign for the sender's account, in place of the present one. Whoever replaces a leaked key first keeps the account
+    /// Let another key sign for the sender's account, instead of the current key. Whoever replaces
+    /// a leaked key first keeps the account
     Replace {
         /// Name of a new key from `tintype keys add`, or a public key
         new_key: String,

@@ -11,7 +11,8 @@ use std::{ops::Deref, path::PathBuf, str::FromStr};
 pub struct TxArgs {
     #[command(flatten)]
     pub send: SendArgs,
-    /// Change the validators although those that run would lack a quorum, approve a protocol version that a validator lacks, or begin a list that the balance does not cover
+    /// Change the validators even if the running ones would lack a quorum, approve a protocol
+    /// version that a validator does not support, or start a list that the balance does not cover
     #[arg(long, global = true)]
     pub force: bool,
     #[command(subcommand)]
@@ -36,8 +37,9 @@ pub enum TxCommand {
     },
     /// Pay each row of a file with the columns `to` and `amount`, exactly once
     ///
-    /// The whole file is checked first. If the command is interrupted, run it again with the same label, on any machine: it pays only the
-    /// rows that are left. --timeout is how long it goes on without progress.
+    /// The whole file is checked first. If the command is interrupted, run it again with the same
+    /// label, on any machine: it pays only the rows that are left. --timeout is how long it waits
+    /// without progress.
     Pay(PayArgs),
     /// Write each row of a file as a record, exactly once
     ///
@@ -91,7 +93,7 @@ pub enum TxCommand {
     /// key in a node's folder, with the validator keys in a testnet's folder, or with the key given by --from or --key.
     #[command(subcommand)]
     Validator(ValidatorCommand),
-    /// Approve that the network becomes private, or open
+    /// Approve making the network private or open
     #[command(subcommand)]
     Network(super::access::NetworkCommand),
     /// Approve a change of the nodes that may connect to a private network
@@ -114,20 +116,22 @@ pub enum TxCommand {
     ///
     /// It is approved like `tx fees`.
     Unit {
-        /// Its letters, such as EUR
+        /// Symbol of the unit, such as EUR
         symbol: String,
-        /// Digits after the point. With 2, the amount 1250 is 12.50
+        /// Number of decimal places. With 2, the amount 1250 is 12.50
         #[arg(long, value_name = "N")]
         decimals: u8,
     },
     /// Approve a newer version of the chain's protocol
     ///
-    /// First update the client libraries of all apps and the program of every node: older ones cannot verify the new blocks. The new rules
-    /// apply as soon as validators with more than 2/3 of the voting power have approved them, and there is no way back.
+    /// First update tintype on every node, and any client library of release 0.1.4 or earlier that
+    /// does not support the version. The new rules apply as soon as validators with more than 2/3
+    /// of the voting power have approved them, and there is no way back.
     ///
-    /// This command approves with all validator keys in the folder of the testnet or node, or only with the key given by --from or --key. An
-    /// approval counts for 1,000,000 blocks, or for those of --valid-for. With --force it approves although a validator lacks the version or
-    /// is not connected; such a node stops at the switch.
+    /// This command approves with all validator keys in the folder of the testnet or node, or only
+    /// with the key given by --from or --key. An approval is valid for 1,000,000 blocks, unless you
+    /// set --valid-for. With --force it approves even if a validator lacks the version or is not
+    /// connected; such a node stops at the switch.
     Upgrade {
         /// Version to approve
         #[arg(id = "protocol", value_name = "VERSION", default_value_t = ledger::protocol::NEWEST)]

@@ -144,7 +144,7 @@ fn check_version(upgrade: &Upgrade, version: u32) -> Result {
 fn check_known(version: u32) -> Result {
     Rules::of(version).map(drop).map_err(|error| {
         unsupported(format!("you asked for {error}"))
-            .help("`tintype --version` lists the versions of a program")
+            .help("`tintype --version` lists the protocol versions that a binary supports")
     })
 }
 
@@ -166,7 +166,7 @@ fn check_support(client: &Client, upgrade: &Upgrade, version: u32) -> Result {
         "not all validators are known to support protocol {version}: {}",
         obstacles.join(", ")
     );
-    Err(unsupported(message).help("start them with a newer program, and update client libraries first, too; with --force, they stop at the switch"))
+    Err(unsupported(message).help("start them with a newer binary, and update client libraries first, too; with --force, they stop at the switch"))
 }
 
 fn validator_keys(
@@ -248,7 +248,7 @@ fn send(
         }
         if Instant::now() >= deadline {
             return Err(Failure::failed("timeout", format!("timed out: {message}")).help(
-                "the chain switches when more than 2/3 of the voting power runs the new program, while the approvals last; see `tintype query upgrade`",
+                "the chain switches when more than 2/3 of the voting power runs the new binary, unless the approvals expire first; see `tintype query upgrade`",
             ));
         }
         std::thread::sleep(POLL_INTERVAL);

@@ -101,7 +101,7 @@ fn unsupported(error: &StoreError) -> FolderFault {
     match error {
         StoreError::Newer { .. } | StoreError::NewerIndex { .. } => {
             FolderFault::new(Kind::NewerData, error.to_string())
-                .help("run the program that last used this folder")
+                .help("run the version of tintype that last used this folder")
         }
         _ => FolderFault::new(Kind::NotChecked, error.to_string()),
     }

@@ -105,7 +105,7 @@ fn check_address(setting: &str, address: SocketAddr, is_running: bool) -> Checke
             Kind::PortInUse,
             format!("{address} is in use"),
         )
-        .help("stop the program that uses the port, or change the port in tintype.toml")),
+        .help("stop the process that uses the port, or change the port in tintype.toml")),
         Err(error) => Err(cannot_listen(setting, address, &error)),
     }
 }

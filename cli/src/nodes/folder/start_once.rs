@@ -14,21 +14,24 @@ const FILE_BYTES_MAX: u64 = 4096;
 
 #[derive(Debug, Default, Args)]
 pub struct OnceArgs {
-    /// Vote from this height on, although this validator lost its data. Without this option, it first learns a safe height from the other
-    /// validators. Danger: if its key has signed votes at this height or above, it signs conflicting ones
+    /// Vote from this height on, even though this validator lost its data. Without this option, it
+    /// first learns a safe height from the other validators. Danger: if its key has signed votes at
+    /// this height or above, it signs conflicting ones
     #[arg(long, value_name = "HEIGHT")]
     pub vote_from: Option<u64>,
-    /// Use this once, at the first start of a folder that was put back from a copy. A validator then votes only after it has learnt a safe
-    /// height from the others
+    /// Use this once, at the first start of a folder that was restored from a copy. A validator
+    /// then votes only after it has learnt a safe height from the others
     #[arg(long)]
     pub from_backup: bool,
     /// Set this node's blocks aside, and get everything after its newest snapshot from other nodes. Use this if the node's data is wrong
     #[arg(long)]
     pub resync: bool,
-    /// Check all blocks, and set damaged ones aside. The node fetches what it then lacks, as far as other nodes have it
+    /// Check all blocks, and set damaged ones aside. The node then downloads the missing blocks, if
+    /// its peers have them
     #[arg(long)]
     pub repair: bool,
-    /// Start although a restore has replaced this node's chain, and remove that mark. Danger: both chains then run
+    /// Start even if a restore has replaced this node's chain, and remove that mark. Danger: both
+    /// chains then run
     #[arg(long)]
     pub resume_replaced: bool,
 }

@@ -82,7 +82,7 @@ pub fn check(review: &Review<'_>, changes: &[(Address, Power)]) -> Result {
                 review.typed.names.list(&absent)
             );
             return Err(Failure::new(Exit::Refused, "no_quorum", message)
-                .help("start them first, with their signers, and wait until they are synced; after --force, only they or a restore can make the chain go on"));
+                .help("start them first, with their signers, and wait until they are synced; after --force, only they or a restore can resume the chain"));
         }
         std::thread::sleep(POLL_INTERVAL);
     }

@@ -96,7 +96,7 @@ pub fn spawn(member: &Member, launcher_lock: Option<&Path>) -> Result<Child> {
     let program = std::env::current_exe().map_err(|e| {
         Failure::failed(
             "io",
-            format!("cannot find the program's own executable: {e}"),
+            format!("cannot find the path of the tintype binary: {e}"),
         )
     })?;
     let real = |path: &Path| {

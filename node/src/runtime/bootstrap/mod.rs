@@ -79,7 +79,7 @@ pub enum BootstrapError {
     NoTrustedBlock(Height),
     #[error("no peer has sent the genesis")]
     NoGenesis,
-    #[error("cannot fetch the past of the restored chain: {0}")]
+    #[error("cannot fetch the history from before the restore: {0}")]
     Past(std::io::Error),
     #[error(transparent)]
     Node(#[from] NodeError),

@@ -36,7 +36,7 @@ impl fmt::Display for WentBack {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "the chain went back, as after `tintype testnet load`: it has gone on without this \
+            "the chain went back, as after `tintype testnet load`: it has continued without this \
              node's block {}. This node's data is not the chain's any more: replace it with a new node. \
              But if the validators have lost their data, keep this folder, and restore from it",
             self.height

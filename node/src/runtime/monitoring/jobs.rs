@@ -99,7 +99,7 @@ impl Job {
             Self::Backfill => ("cannot fetch more of the older blocks", RESTART),
             Self::ReadBlocks => ("cannot read its block log", RESTART),
             Self::KeepBlocksIntact => ("cannot read its block log", "Start it once with --repair"),
-            Self::FillHole => ("has a hole in its history", "Check the disk"),
+            Self::FillHole => ("has a gap in its history", "Check the disk"),
             Self::StoreAccepted => ("cannot make accepted transactions durable", DISK),
             Self::StorePictured => ("cannot keep the file `pictured`, which exports need", DISK),
             Self::StoreEvidence => ("cannot store evidence of double signing", DISK),
@@ -107,7 +107,7 @@ impl Job {
             Self::KeepStartFiles => ("would not start again as it is", "Put the right file back"),
             Self::StoreApprovals => ("cannot store the approvals of an upgrade", DISK),
             Self::StoreValidators => ("cannot store a validator set", DISK),
-            Self::StoreCharts => ("cannot save the figures of the last hour", DISK),
+            Self::StoreCharts => ("cannot save the metrics of the last hour", DISK),
             Self::StoreOutages => ("cannot save the list of outages", DISK),
             Self::ReadPast => (
                 "cannot read the folder `past`",

@@ -47,7 +47,7 @@ pub const KINDS: [fn(&NodeDir) -> NewerFile; 15] = [
 
 pub fn protocol() -> String {
     let newer = PROTOCOL_VERSION + 1;
-    format!("protocol version {newer}, but this program supports up to {PROTOCOL_VERSION}")
+    format!("protocol version {newer}, but this binary supports up to {PROTOCOL_VERSION}")
 }
 
 fn header() -> Header {

@@ -22,7 +22,7 @@ pub struct HistoryArgs {
     /// Name or address of an account
     #[arg(required_unless_present = "space", conflicts_with = "space")]
     pub account: Option<String>,
-    /// Show what changed in this space, and all calls of its program, also those that failed
+    /// Show what changed in this space, and all calls of its program, including failed ones
     #[arg(long, value_name = "NAME")]
     pub space: Option<String>,
     /// With --space: show only the changes of this record

@@ -31,10 +31,11 @@ const RESUME_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Debug, Args)]
 pub struct PartitionArgs {
-    /// Names of nodes with commas, such as node0,node1. The nodes that are not named form one more group
+    /// Comma-separated node names, such as node0,node1. The nodes that are not named form one more
+    /// group
     #[arg(value_name = "GROUP", required = true)]
     pub groups: Vec<String>,
-    /// Lose only the messages from the first group to the other nodes
+    /// Drop only the messages from the first group to the other nodes
     #[arg(long)]
     pub one_way: bool,
 }

@@ -294,7 +294,7 @@ impl<'de> de::Visitor<'de> for Fields {
             };
             if self.given.insert(name.clone(), value).is_some() {
                 return Err(de::Error::custom(format!(
-                    "the field {name:?} stands twice"
+                    "the field {name:?} appears twice"
                 )));
             }
         }

@@ -29,7 +29,7 @@ pub fn tolerance(set: &ValidatorSet, absent: &[AbsentValidator], source: &str) -
 pub fn outlook(tolerance: &FaultTolerance) -> String {
     match (tolerance.spare_power, tolerance.spare_validators) {
         (missing @ ..0, _) => format!(
-            "No block becomes final until a voting power of {} is back",
+            "The chain is stalled until validators with voting power {} return",
             missing.unsigned_abs()
         ),
         (0, _) => "The chain stops if another validator fails".into(),

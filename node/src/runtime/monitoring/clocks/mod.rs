@@ -30,7 +30,7 @@ const TOLERANCE_MS: u64 = 10_000;
 const ANSWER_MS_MAX: u64 = 4_000;
 /// The shortest time between two questions to one validator.
 const ASK_EVERY: Duration = Duration::from_secs(3);
-const ADVICE: &str = "Set the wrong clock, and keep it right with NTP";
+const ADVICE: &str = "Correct the clock, and keep it in sync with NTP";
 
 /// By how many milliseconds a clock is ahead of another one. It reads "about 5 min ahead of".
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -69,7 +69,7 @@ impl NodeFigures<'_> {
         let status = self.status;
         let help = "The protocol version of the last committed block; 0 without a state";
         page.gauge("protocol", help, self.protocol);
-        let help = "The highest protocol version that this program supports";
+        let help = "The highest protocol version that this binary supports";
         page.gauge("protocol_supported", help, self.protocol_supported);
         page.gauge("height", "The last committed height", status.height.0);
         // A node that follows some spaces is meant to be up to one snapshot interval behind.
@@ -142,7 +142,7 @@ impl NodeFigures<'_> {
         page.gauge("total_power", help, tolerance.total_power.0);
         let help = "The voting power of the absent validators";
         page.gauge("absent_power", help, tolerance.absent_power.0);
-        let help = "How much more voting power may fail; negative if no block becomes final";
+        let help = "How much more voting power may fail; negative if the chain is stalled";
         page.gauge("spare_power", help, tolerance.spare_power);
         let help = "How many more validators may fail, whichever they are";
         page.gauge("spare_validators", help, tolerance.spare_validators);
@@ -175,12 +175,13 @@ impl NodeFigures<'_> {
         page.counter("alarms", help, totals.values().sum());
         let by_kind = totals.into_iter().map(|(kind, n)| (label("kind", kind), n));
         page.counters("alarms_by_kind", "The same alarms, by their name", by_kind);
-        let help = "How long no block has become final, if that is longer than an idle chain may pause; otherwise 0";
+        let help =
+            "Time since the last block, if the chain is stalled rather than idle; otherwise 0";
         let seconds = status.stands_still_seconds.unwrap_or(0);
         page.gauge("stands_still_seconds", help, seconds);
         let help = "Whether this node's execution disagrees with the chain";
         page.gauge("diverged", help, status.alarm.is_some());
-        let help = "Whether the chain has switched to a protocol that this program lacks";
+        let help = "Whether the chain has switched to a protocol that this binary does not support";
         page.gauge("needs_upgrade", help, alarms.needs_upgrade().is_some());
         let help = "The number of problems in the node's status";
         page.gauge("problems", help, status.problems.len());
@@ -247,7 +248,7 @@ impl NodeFigures<'_> {
         let version = &self.instruments.version;
         let (version, commit) = version.split_once('+').unwrap_or((version, "unknown"));
         let build = vec![("version", version.into()), ("commit", commit.into())];
-        page.gauges("build_info", "The version of the program", [(build, 1)]);
+        page.gauges("build_info", "The version of the binary", [(build, 1)]);
         let (name, chain) = (self.status.name.clone(), self.status.chain_id.to_string());
         let node = vec![("name", name), ("chain_id", chain)];
         page.gauges("node_info", "The node's name and its chain", [(node, 1)]);

@@ -56,7 +56,7 @@ impl fmt::Display for Hole {
         write!(
             f,
             "the block log was damaged, so blocks {first} to {damaged} were moved to \
-             `ledger.damaged-*`. The node goes on from a snapshot after them"
+             `ledger.damaged-*`. The node resumes from a snapshot after them"
         )
     }
 }

@@ -100,7 +100,7 @@ fn without_wal(dir: &Path, genesis: &Genesis, key: PublicKey) -> VotingStart {
         tracing::info!("the key comes from elsewhere: it counts as wiped if its chain has begun");
         if is_alone {
             tracing::warn!(
-                "this key decides alone, so it begins the chain unless a peer shows a block within \
+                "this validator has a quorum by itself, so it starts the chain unless a peer reports a block within \
                  7 s. If the chain has run before, stop this node, and use `tintype restore`"
             );
         }

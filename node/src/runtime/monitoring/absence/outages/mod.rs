@@ -26,7 +26,7 @@ impl OutageLog {
             if error.kind() != ErrorKind::NotFound {
                 let is_kept = std::fs::rename(file, file.with_extension("damaged")).is_ok();
                 let file = file.display();
-                tracing::warn!(%file, %error, is_kept, "cannot read the list of outages: it begins anew");
+                tracing::warn!(%file, %error, is_kept, "cannot read the list of outages: starting a new list");
             }
             Outages::default()
         });
