@@ -201,7 +201,7 @@ fn only_what_reads_the_own_log_takes_blocks_as_verified() {
         "node/replica/src/tests/mod.rs",
         "node/replica/src/tests/late.rs",
         "node/src/runtime/storage/journal/tests.rs",
-        "node/src/runtime/storage/recovery/mod.rs",
+        "node/src/runtime/storage/recovery/rebuild.rs",
         "tests/simulator/src/disk.rs",
         "tests/simulator/src/fetching.rs",
     ];
