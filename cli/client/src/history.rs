@@ -2,7 +2,10 @@
 
 use crate::{Client, Explained, ProofChecker, Result, paths, programs::receipt_in};
 use api_types::{Block, History, MovementsById, TransactionAnswer, TransactionDetail};
-use ledger::state::{Outcome, entries::Key, failed_calls, subjects, subjects_with_receipt};
+use ledger::{
+    meaning::has_unrecognized,
+    state::{Code, Outcome, entries::Key, failed_calls, subjects, subjects_with_receipt},
+};
 
 /// Requests a page of the history of `subject`. Also returns whether each transaction is proven to be in its block, with this outcome. Nothing
 /// proves that the list is complete.
@@ -65,7 +68,8 @@ fn get_verified_page(
     Ok((history, movements, verified))
 }
 
-/// Only its receipt shows what a program has written, and whom it has paid.
+/// Only its receipt shows what a program has written, and whom it has paid. An unrecognized
+/// operation may concern any entry.
 fn is_about(
     checker: &ProofChecker<'_>,
     client: &Client,
@@ -77,6 +81,9 @@ fn is_about(
         return Ok(false);
     };
     let (transaction, outcome) = (&signed.transaction, &Outcome::from(detail.outcome));
+    if detail.outcome == Code::Applied && has_unrecognized(&transaction.operations) {
+        return Ok(true);
+    }
     let obvious = subjects(transaction, outcome);
     let is_obvious = obvious.contains(subject) || failed.is_some_and(|key| obvious.contains(key));
     if is_obvious || !transaction.uses_programs() {

@@ -16,6 +16,7 @@ use ledger::{
 pub struct Prices {
     pub parameters: Parameters,
     pub fees: Fees,
+    /// On a newer protocol, the newest rules that this client knows.
     pub rules: Rules,
     /// The state that has them.
     pub height: ledger::units::Height,
@@ -37,7 +38,7 @@ pub fn get_prices(checker: &ProofChecker<'_>, client: &Client) -> Result<Prices>
                 .protocol_version
         }
     };
-    let rules = Rules::of(version).map_err(|why| {
+    let rules = Rules::for_client(version).map_err(|why| {
         crate::Error::new(
             crate::ErrorKind::Refused,
             "unsupported_protocol",

@@ -29,7 +29,7 @@ pub mod twin;
 use crate::failure::{Exit, Failure, Result};
 use client::api::{Partition, TestnetFault};
 use ledger::genesis::Genesis;
-use node::config::{ConfigError, FAULTS_FILE, NodeDir, read_faults, read_genesis};
+use node::config::{ConfigError, FAULTS_FILE, NodeDir, read_faults, read_genesis_as_client};
 use recovery::restore_report::REPORT_FILE;
 use std::{
     fs, io,
@@ -79,7 +79,7 @@ impl Testnet {
         }
         let exists = dir.is_dir() && !testnet.foreign_entries()?.is_empty();
         let shown = dir.display();
-        let help = "create a testnet with `tintype testnet`, or set --dir or TINTYPE_DIR to an existing one; after a lost disk, `tintype node` says how to go on";
+        let help = "create a testnet with `tintype testnet`, or set --dir or TINTYPE_DIR to an existing one; after a lost disk, `tintype node` prints the steps to recover";
         if exists {
             let message = format!("{shown} is not a testnet: it has no genesis.json");
             return Err(Failure::failed("not_a_testnet", message).help(help));
@@ -122,7 +122,7 @@ impl Testnet {
     }
 
     pub fn genesis(&self) -> Result<Genesis> {
-        Ok(read_genesis(&self.genesis_file())?)
+        Ok(read_genesis_as_client(&self.genesis_file())?)
     }
 
     /// The partition and the slow links that the user has asked for.

@@ -5,7 +5,10 @@
 //!
 //! A row of [`RULES`] never changes, because old blocks must give the same roots for ever. Each
 //! change of a root or an encoding takes a new row. Headers and certificates keep their layout in
-//! all versions, so that any program can verify which version a chain needs.
+//! all versions, so that any binary can verify which version a chain needs.
+//!
+//! To execute a block, a node needs the row of its version. A client also accepts newer versions
+//! below [`FIRST_BREAKING`], because they keep all that it relies on.
 //!
 //! ```
 //! use ledger::{protocol::Rules, units::Amount};
@@ -148,6 +151,9 @@ pub const LEGACY: u32 = 2;
 pub const OLDEST: u32 = RULES[0].version;
 /// The highest version that this program can execute. New chains begin with it.
 pub const NEWEST: u32 = RULES[RULES.len() - 1].version;
+/// Versions from this one on may break what clients rely on, so a client refuses those that it does
+/// not know. `docs/formats.md` lists what all lower versions keep, under "Newer versions".
+pub const FIRST_BREAKING: u32 = 1000;
 
 /// Under version 10, a block runs no further operation of a user once it has read this many pieces
 /// of a large state. 20,000 accounts lie in about 256 pieces.
@@ -180,6 +186,15 @@ impl Rules {
     pub fn of(version: u32) -> Result<Self, UnsupportedProtocol> {
         let found = RULES.iter().find(|rules| rules.version == version);
         found.copied().ok_or(UnsupportedProtocol(version))
+    }
+
+    /// The rules that a client assumes for a version. For a newer, compatible version these are the
+    /// [`NEWEST`] ones, so never execute a block with them.
+    pub fn for_client(version: u32) -> Result<Self, UnsupportedProtocol> {
+        match version {
+            NEWEST..FIRST_BREAKING => Self::of(NEWEST),
+            _ => Self::of(version),
+        }
     }
 
     /// What the writer of a record with a value of this size deposits.

@@ -10,7 +10,7 @@ use super::{
 use ledger::{
     hash::{Address, Hash, TxId},
     keys::PublicKey,
-    meaning::{Meaning, Reason, Role},
+    meaning::{Meaning, Reason, Role, has_unrecognized},
     movement::MovementKind,
     state::Code,
     transaction::{Operation, Transaction},
@@ -138,7 +138,7 @@ impl TransactionFacts {
             memo: operations
                 .iter()
                 .find_map(Operation::memo)
-                .filter(|_| payments.count() == 1)
+                .filter(|_| payments.count() == 1 && !has_unrecognized(operations))
                 .map(Into::into),
             failure: reason.map(Reason::name),
             receipt,
@@ -292,6 +292,10 @@ pub enum TypedAction {
     Salt,
     #[non_exhaustive]
     ApproveUnit { symbol: String, decimals: u8 },
+    /// An operation of a later protocol. Only clients show this kind, because a node must know every
+    /// operation of its chain.
+    #[serde(other)]
+    Unrecognized,
 }
 
 impl TypedAction {
@@ -299,6 +303,9 @@ impl TypedAction {
     /// the values of records would double the size of an answer.
     #[expect(clippy::needless_pass_by_value, reason = "the signature is released")]
     pub fn of(meaning: Meaning<'_>) -> Option<Self> {
+        if let Meaning::Unknown(_) = meaning {
+            return Some(Self::Unrecognized);
+        }
         if meaning.is_plain() {
             return None;
         }

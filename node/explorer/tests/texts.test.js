@@ -70,7 +70,7 @@ test('transactions are sentences', () => {
   );
   assert.equal(say([{ ...put, space: '', key: 'upgrade', value: '6' }]), 'alice approves protocol 6');
   assert.equal(say([{ ...put, key: 'upgrade', value: '6' }]), 'alice wrote notes / upgrade = “6”');
-  assert.equal(say([{ kind: 'from the future' }]), 'alice did something that this page does not know');
+  assert.equal(say([{ kind: 'put', space: '', key: 'from the future' }]), 'alice ran an unrecognized operation');
   const wait = (/** @type {any[]} */ ...operations) => textOf(sentence({ sender: ALICE, operations, status: 'pending' }, names));
   assert.equal(wait(pay), 'alice wants to send 9,000 to bob');
   assert.equal(wait(pay, pay), 'alice wants to send 18,000 to 1 account');

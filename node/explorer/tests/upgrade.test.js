@@ -46,9 +46,9 @@ test('a page that lacks the protocol names it, and accuses no node', async (t) =
   const { height } = await alice.send({ kind: 'transfer', to: bob, amount: 1 });
   const page = await open(t, null, { isAlone: true });
   await alterAnswers(page, ({ header }) => {
-    if (header) header.protocol_version = 99;
+    if (header) header.protocol_version = 1000;
   });
   await openAnew(page, `chain=${testnet.chain}/block/${height}`);
-  await shows(page, 'This page does not know protocol 99', 'h1');
+  await shows(page, 'This page does not know protocol 1000', 'h1');
   assert.doesNotMatch(await page.locator('body').innerText(), /wrong answer/);
 });

@@ -85,7 +85,7 @@ impl ChangeState {
             sets: only_entry(checker, client, proof)?,
             parameters: only_entry(checker, client, proof)?,
             fees: records.get(checker, &())?,
-            unit: match protocol.map(Rules::of) {
+            unit: match protocol.map(Rules::for_client) {
                 Some(Ok(rules)) if rules.has_references => client::get_unit(
                     &checker.asking(client).at_height(proof.height),
                     Some(proof.height),
@@ -215,13 +215,13 @@ impl ChangeState {
     }
 
     pub fn can_name_validators(&self) -> bool {
-        Rules::of(self.protocol).is_ok_and(|rules| rules.names_validators)
+        Rules::for_client(self.protocol).is_ok_and(|rules| rules.names_validators)
     }
 
     /// # Errors
     /// `unsupported_protocol` if the chain's protocol cannot express the change.
     pub fn check_protocol(&self, change: &Change) -> Result {
-        let rules = Rules::of(self.protocol).ok();
+        let rules = Rules::for_client(self.protocol).ok();
         let needs = match change {
             Change::Fees(_) if !rules.is_some_and(|r| r.runs_programs) => "fees need protocol 9",
             Change::Network(_) if !rules.is_some_and(|r| r.controls_access) => NEEDS_PROTOCOL_10,
@@ -281,7 +281,7 @@ struct Records(BTreeMap<Key, Record>);
 
 impl Records {
     fn of(checker: &ProofChecker<'_>, client: &Client, proof: &api::StateProof) -> Result<Self> {
-        let rules = proof.header.as_ref().map(|h| Rules::of(h.protocol_version));
+        let rules = proof.header.as_ref().map(|h| Rules::for_client(h.protocol_version));
         let all = match rules {
             Some(Ok(rules)) if rules.names_validators => {
                 get_entries(checker, client, proof, reserved::subtree())?

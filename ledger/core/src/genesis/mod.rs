@@ -253,7 +253,8 @@ fn unsupported_text(version: u32) -> String {
 }
 
 impl Genesis {
-    /// Reads and checks a genesis file.
+    /// Reads and checks a genesis file. Its version may be a newer, compatible one, so ask
+    /// [`Self::rules`] whether this binary can execute the chain.
     pub fn from_json(bytes: &[u8]) -> Result<Self, GenesisError> {
         /// Only the version. It is read first, because a file of another version may have other fields, and the error must name
         /// the version.
@@ -262,7 +263,7 @@ impl Genesis {
             protocol_version: u32,
         }
         if let Ok(Versioned { protocol_version }) = serde_json::from_slice(bytes)
-            && Rules::of(protocol_version).is_err()
+            && Rules::for_client(protocol_version).is_err()
         {
             return Err(GenesisError::Version(protocol_version));
         }
@@ -284,7 +285,7 @@ impl Genesis {
 
     /// Checks everything that a chain relies on.
     pub fn check(&self) -> Result<(), GenesisError> {
-        self.rules()?;
+        self.client_rules()?;
         self.parameters.check()?;
         let names = std::iter::once(&self.chain_name)
             .chain(self.accounts.iter().map(|a| &a.name))
@@ -323,7 +324,7 @@ impl Genesis {
         let why = match members.iter().find(|key| !key.can_be_owned()) {
             Some(key) => format!("the member {} is not a valid public key", key.to_bech32()),
             None if members.len() > MEMBERS_MAX => format!("it has over {MEMBERS_MAX} members"),
-            None if !self.rules()?.controls_access => "a private chain needs protocol 10".into(),
+            None if !self.client_rules()?.controls_access => "a private chain needs protocol 10".into(),
             None => return Ok(()),
         };
         Err(GenesisError::Malformed(why))
@@ -339,6 +340,10 @@ impl Genesis {
     /// The rules with which the chain begins.
     pub fn rules(&self) -> Result<Rules, GenesisError> {
         Rules::of(self.protocol_version).map_err(|error| GenesisError::Version(error.0))
+    }
+
+    pub(crate) fn client_rules(&self) -> Result<Rules, GenesisError> {
+        Rules::for_client(self.protocol_version).map_err(|error| GenesisError::Version(error.0))
     }
 
     fn check_generated(&self) -> Result<(), GenesisError> {

@@ -47,6 +47,22 @@ fn the_error_for_another_version_names_the_version() {
     assert_eq!(Genesis::from_json(old), Err(GenesisError::Version(2)));
 }
 
+#[test]
+fn a_newer_genesis_verifies_answers_but_executes_nothing() {
+    use crate::{light::VerifiedState, state::State};
+
+    let mut genesis = of(&[("a", keys()[0])]);
+    let root = State::genesis(&genesis).unwrap().root();
+    genesis.protocol_version = 999;
+    let read = Genesis::from_json(genesis.to_json().as_bytes()).unwrap();
+    assert_eq!(VerifiedState::genesis(&read).unwrap().root(), root);
+    assert_eq!(State::genesis(&read).err(), Some(GenesisError::Version(999)));
+
+    genesis.protocol_version = 1000;
+    let refused = Genesis::from_json(genesis.to_json().as_bytes());
+    assert_eq!(refused, Err(GenesisError::Version(1000)));
+}
+
 /// There may not be zero records, more than fit into memory, or more than their owner may have.
 #[test]
 fn the_number_of_generated_records_is_limited() {

@@ -70,7 +70,7 @@ pub enum AnswerError {
     #[error(transparent)]
     Range(#[from] RangeError),
     /// The entry is proven, but its bytes cannot be decoded.
-    #[error("the entry at {0} cannot be decoded; this program may be older than the chain")]
+    #[error("the entry at {0} cannot be decoded; this client may be older than the chain")]
     Unreadable(Place),
     /// The proof says that there are more records but contains none, so a client that pages through them would never end.
     #[error("the page contains no record, but says that there are more")]
@@ -93,7 +93,12 @@ impl VerifiedState {
 
     /// The initial state of a chain. Computes it from the genesis.
     pub fn genesis(genesis: &Genesis) -> Result<Self, GenesisError> {
-        let root = State::genesis(genesis)?.root();
+        // All compatible versions begin with the same state.
+        let known = Genesis {
+            protocol_version: genesis.client_rules()?.version,
+            ..genesis.clone()
+        };
+        let root = State::genesis(&known)?.root();
         Ok(Self::new(Height::GENESIS, genesis.time, root))
     }
 

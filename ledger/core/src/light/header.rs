@@ -1,7 +1,8 @@
 //! Verifies a header far ahead of a trusted validator set ("skipping verification").
 //!
 //! # What is checked
-//! 1. The header belongs to this chain and a supported protocol, and names the hash of the validator set that came with it.
+//! 1. The header belongs to this chain and to a [compatible](Rules::for_client) protocol, and names
+//!    the hash of the validator set that came with it.
 //! 2. The certificate is for this header, and its signers have more than 2/3 of that set's power.
 //! 3. Signers with more than 1/3 of the *trusted* set's power are among them. So at least one correct validator that was trusted
 //!    already vouches for the header, and with it for the new set. If both sets are the same, this follows from 2.
@@ -102,7 +103,7 @@ pub fn verify_alone(
             expected: *chain,
         });
     }
-    if Rules::of(header.protocol_version).is_err() && header.protocol_version != LEGACY {
+    if Rules::for_client(header.protocol_version).is_err() && header.protocol_version != LEGACY {
         return Err(LightError::OtherProtocol(header.protocol_version));
     }
     if header.height == Height::GENESIS {

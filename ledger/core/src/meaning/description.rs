@@ -165,7 +165,7 @@ impl Meaning<'_> {
             Self::Memo(text) => kind("memo", "memo {text}").with("text", Text(text)),
             Self::Salt(_) => kind("salt", "add a salt"),
             Self::ApproveUnit(ref unit) => of_unit(unit),
-            Self::Unknown(_) => kind("unknown", "an operation that this version does not know"),
+            Self::Unknown(_) => kind("unrecognized", "an unrecognized operation"),
         }
     }
 }

@@ -429,6 +429,12 @@ pub fn use_programs(operations: &[Operation]) -> bool {
     meanings.any(|meaning| matches!(meaning, Meaning::Program { .. }))
 }
 
+/// Whether one of these operations is from a later protocol, and so may have any effect.
+pub fn has_unrecognized(operations: &[Operation]) -> bool {
+    let mut meanings = operations.iter().map(Operation::meaning);
+    meanings.any(|meaning| matches!(meaning, Meaning::Unknown(_)))
+}
+
 /// The operations without those that end a transaction: its reference, its salt, and the one that
 /// names its account.
 pub fn own_operations(mut operations: &[Operation]) -> &[Operation] {

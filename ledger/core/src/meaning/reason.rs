@@ -1,6 +1,6 @@
 //! Why a transaction has failed. Newer reasons share the codes of older ones in a block.
 
-use super::{Meaning, use_programs};
+use super::{Meaning, has_unrecognized, use_programs};
 use crate::{outcome::Code, program::receipt::PROGRAM_FAILED, transaction::Operation};
 
 /// Why a transaction in a block has failed.
@@ -32,6 +32,10 @@ impl Reason {
     ) -> Option<Self> {
         match code {
             Code::Applied => None,
+            // An unrecognized operation may have failed with any code.
+            _ if receipt_has_error != Some(true) && has_unrecognized(operations) => {
+                Some(Self::Rule(code))
+            }
             PROGRAM_FAILED if receipt_has_error.unwrap_or_else(|| use_programs(operations)) => {
                 Some(Self::Program)
             }

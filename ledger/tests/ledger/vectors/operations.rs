@@ -126,6 +126,6 @@ fn each_kind_of_operation_has_its_vector() {
     let has_vector = |kind: &str| all.iter().any(|one| one.description().kind == kind);
     assert_eq!(
         Vec::from_iter(kinds.filter(|kind| !has_vector(kind))),
-        ["unknown"]
+        ["unrecognized"]
     );
 }

@@ -25,9 +25,9 @@ import { isValidSignature } from './keys.js';
  *   baseHeight?: number, continues?: { height: number, block: string } }} Trusted
  */
 
-/** The versions of the chain protocol that this library verifies. They share all encodings. */
+/** The versions of the chain protocol that this library verifies. They share all encodings (docs/formats.md, "Newer versions"). */
 const PROTOCOL_VERSION_MIN = 5;
-const PROTOCOL_VERSION = 11;
+const PROTOCOL_VERSION_MAX = 999;
 
 const vote = struct({ chain: id, kind: u32, height: u64, round: u32, block: option(id), validator: id });
 const genesisHead = struct({
@@ -51,14 +51,14 @@ const validatorsHash = (set) => hash(Tag.validators, validators.write(set));
 const totalPower = (set) => set.reduce((sum, { power }) => sum + power, 0);
 
 /**
- * Refuses a header or genesis of an unknown protocol. This comes before all other checks: another
+ * Refuses a header or genesis of an incompatible protocol. This comes before all other checks: another
  * version may have other encodings, so an honest answer would look false.
  * @type {(content: { protocol_version: number }) => void}
  */
 function checkProtocol({ protocol_version: protocol }) {
-  if (protocol < PROTOCOL_VERSION_MIN || protocol > PROTOCOL_VERSION) {
-    const message = `the chain needs protocol ${protocol}, and this library supports ${PROTOCOL_VERSION_MIN} to ${PROTOCOL_VERSION}`;
-    const help = protocol > PROTOCOL_VERSION ? 'update the tintype library' : 'use a library that supports this protocol';
+  if (protocol < PROTOCOL_VERSION_MIN || protocol > PROTOCOL_VERSION_MAX) {
+    const message = `the chain needs protocol ${protocol}, and this library supports ${PROTOCOL_VERSION_MIN} to ${PROTOCOL_VERSION_MAX}`;
+    const help = protocol > PROTOCOL_VERSION_MAX ? 'update the tintype library' : 'use a library that supports this protocol';
     throw new TintypeError('unverified', message, help, { protocol });
   }
 }

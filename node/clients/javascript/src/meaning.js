@@ -12,7 +12,8 @@ import { parseExactly } from './http.js';
 
 /**
  * An operation on a program, a key or an owner, a note, or an approval. `arguments` is null if there are
- * none, or if they are not JSON. Later versions may add kinds.
+ * none, or if they are not JSON. An operation of a later protocol is `unrecognized`. Later versions of
+ * this library may add kinds.
  * @typedef {{ kind: 'deploy', program: string, code_bytes: number, code_hash?: string }
  *   | { kind: 'call', program: string, method: string, amount: bigint, arguments: any }
  *   | { kind: 'renounce', program: string }
@@ -30,7 +31,8 @@ import { parseExactly } from './http.js';
  *   | { kind: 'salt' }
  *   | { kind: 'approve_unit', symbol: string, decimals: number }
  *   | { kind: 'step', id: string }
- *   | { kind: 'receipts' }} Action
+ *   | { kind: 'receipts' }
+ *   | { kind: 'unrecognized' }} Action
  */
 /** @typedef {'user' | 'report' | 'receipts' | 'step' | 'upgrade'} Role */
 /**
@@ -66,9 +68,18 @@ const isWhole = (/** @type {unknown} */ number) => Number.isInteger(number) || t
 
 /** The action of an operation from the chain. Null for transfers, records and the like. @type {(operation: any) => Action | null} */
 export function actionOf(operation) {
-  const { kind, space, key, value, value_hex = '' } = operation;
+  const { kind, space } = operation;
   if (kind === 'approve_validator') return { kind, public_key: operation.public_key, power: operation.power, name: null, replaces: null };
   if (kind !== 'put' || space !== '') return null;
+  return knownAction(operation) ?? { kind: 'unrecognized' };
+}
+
+/** Whether an operation is from a later protocol, and so may have any effect. @type {(operations: any[]) => boolean} */
+export const hasUnrecognized = (operations) => operations.some((one) => meaningOf(one).kind === 'unrecognized');
+
+/** Decodes a put without a space. @type {(operation: any) => Action | null} */
+function knownAction(operation) {
+  const { key, value, value_hex = '' } = operation;
   if (key === 'receipts') return { kind: 'receipts' };
   if (/^step\/[0-9a-f]{64}$/.test(key)) return { kind: 'step', id: key.slice('step/'.length) };
   if (key === 'upgrade') return /^\d{1,10}$/.test(value) ? { kind: 'approve_protocol', version: Number(value) } : null;
@@ -186,6 +197,7 @@ export const receiptsOf = (page) => (roleOf(page) === 'receipts' ? parseExactly(
  * @type {(outcome: string, operations?: any[]) => string}
  */
 export function failureOf(outcome, operations = []) {
+  if (hasUnrecognized(operations)) return outcome;
   if (outcome === 'unsound_change' && usesPrograms(operations)) return PROGRAM_FAILED;
   if (outcome !== 'already_approved' || !referenceIn(operations)) return outcome;
   // With a reference and an approval, the outcome cannot say which was repeated.
@@ -248,7 +260,7 @@ export const referenceIn = (operations) => meaningOf(operations[ownOperations(op
 function memoIn(operations) {
   const meant = operations.map(meaningOf);
   const payments = meant.filter(({ kind, amount }) => kind === 'transfer' || amount > 0);
-  return payments.length === 1 ? meant.find(({ kind }) => kind === 'memo')?.text : undefined;
+  return payments.length === 1 && !hasUnrecognized(operations) ? meant.find(({ kind }) => kind === 'memo')?.text : undefined;
 }
 
 /**

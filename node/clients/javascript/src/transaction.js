@@ -5,7 +5,7 @@ import { invalid } from './error.js';
 import { MIGRATED_PROTOCOL, signedTransaction, transaction, withText } from './formats.js';
 import { hasCryptography, hash, Tag } from './hash.js';
 import { toHex } from './hex.js';
-import { accessPut, actionOf, signsFor, withFacts } from './meaning.js';
+import { accessPut, actionOf, hasUnrecognized, signsFor, withFacts } from './meaning.js';
 import { withMovements } from './movements.js';
 
 /** @typedef {import('./formats.js').Operation} Operation */
@@ -101,5 +101,7 @@ export function concerns({ sender, outcome, operations }, { account, space, key 
     address ? to === address || actor === address : changed === space && (key === undefined || key_hex === toHex(key));
   const isHandedOver = (/** @type {any} */ action) =>
     action?.owner !== undefined && (address ? action.owner === address : key === undefined && (action.space ?? action.program) === space);
-  return sender === address || (outcome === 'applied' && (operations.some(isAbout) || operations.map(actionOf).some(isHandedOver)));
+  if (sender === address) return true;
+  if (outcome !== 'applied') return false;
+  return operations.some(isAbout) || operations.map(actionOf).some(isHandedOver) || hasUnrecognized(operations);
 }

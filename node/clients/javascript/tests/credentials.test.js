@@ -89,7 +89,7 @@ test('operations on members, keys and owners have one spelling', () => {
   assert.ok(!usesPrograms([{ kind: 'put', space: '', key: `program-owner/${digits}/a`, value: '' }]));
   const name = `for/${digits}`;
   for (const other of [[name, 'x'], [name, '', 0], [`${name}/`], [`for/${digits.toUpperCase()}`], [`space-owner/${digits}/${'ä'.repeat(33)}`], ['network', ' "open"']]) {
-    assert.equal(read(...other), null);
+    assert.deepEqual(read(...other), { kind: 'unrecognized' });
   }
 });
 

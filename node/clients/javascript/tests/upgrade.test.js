@@ -58,13 +58,13 @@ test('one client, sender and stream cross the switch', async (t) => {
   assert.equal((await new Client(client.nodes).block()).protocol_version, 6);
 });
 
-test('a newer protocol asks for a newer library, whatever its encodings are', async (t) => {
+test('a breaking protocol asks for a newer library, whatever its encodings are', async (t) => {
   const testnet = await startTestnet('--validators', '1');
   t.after(() => testnet.stop());
-  const newer = { protocol_version: 99 };
+  const newer = { protocol_version: 1000 };
   const answer = { header: newer, certificate: {}, transactions_detail: [{ id: '00', transaction: '00' }] };
   t.mock.method(globalThis, 'fetch', async () => Response.json(answer));
-  const expected = { code: 'unverified', message: /needs protocol 99/, help: 'update the tintype library' };
+  const expected = { code: 'unverified', message: /needs protocol 1000/, help: 'update the tintype library' };
   for (const trust of [testnet.genesis, JSON.stringify(newer), `1:${'ab'.repeat(32)}`]) {
     const client = new Client(testnet.urls, { trust });
     await assert.rejects(client.block(1, { details: true }), expected);

@@ -65,6 +65,8 @@ export type Action = {
     id: string;
 } | {
     kind: 'receipts';
+} | {
+    kind: 'unrecognized';
 };
 export type Role = 'user' | 'report' | 'receipts' | 'step' | 'upgrade';
 export type Facts = {
@@ -78,7 +80,8 @@ export type Facts = {
 };
 /**
  * An operation on a program, a key or an owner, a note, or an approval. `arguments` is null if there are
- * none, or if they are not JSON. Later versions may add kinds.
+ * none, or if they are not JSON. An operation of a later protocol is `unrecognized`. Later versions of
+ * this library may add kinds.
  * @typedef {{ kind: 'deploy', program: string, code_bytes: number, code_hash?: string }
  *   | { kind: 'call', program: string, method: string, amount: bigint, arguments: any }
  *   | { kind: 'renounce', program: string }
@@ -96,7 +99,8 @@ export type Facts = {
  *   | { kind: 'salt' }
  *   | { kind: 'approve_unit', symbol: string, decimals: number }
  *   | { kind: 'step', id: string }
- *   | { kind: 'receipts' }} Action
+ *   | { kind: 'receipts' }
+ *   | { kind: 'unrecognized' }} Action
  */
 /** @typedef {'user' | 'report' | 'receipts' | 'step' | 'upgrade'} Role */
 /**
@@ -111,6 +115,8 @@ export declare const REFERENCES_SPACE = "references-and-the-unit-which-only-the-
 export declare const UNIT_KEY = "unit";
 /** The action of an operation from the chain. Null for transfers, records and the like. @type {(operation: any) => Action | null} */
 export declare function actionOf(operation: any): Action | null;
+/** Whether an operation is from a later protocol, and so may have any effect. @type {(operations: any[]) => boolean} */
+export declare const hasUnrecognized: (operations: any[]) => boolean;
 /** Reads an approval, or the unit's record. @type {(json: string) => { symbol: string, decimals: number } | null} */
 export declare function unitIn(json: string): {
     symbol: string;

@@ -70,7 +70,7 @@ class WithoutNodes(SecrecyTest):
         self.assertEqual(read(f"program-owner/{digits}/a"), tintype.SetProgramOwner("a", digits))
         name, long = f"for/{digits}", f"space-owner/{digits}/{'ä' * 33}"
         for other in ([name, "x"], [name, "", 0], [f"{name}/"], [f"for/{digits.upper()}"], [long], ["network", "1"]):
-            self.assertIsNone(read(*other))
+            self.assertEqual(read(*other), tintype.Unrecognized())
 
     def test_key_files_can_name_an_account_or_have_a_passphrase(self):
         key, other = SecretKey.create(), SecretKey.create()

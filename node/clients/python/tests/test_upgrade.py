@@ -55,9 +55,9 @@ class UpgradeTest(unittest.TestCase):
             deposits = {record.key: record.deposit for record in reader.records("notes") if record.verified}
             self.assertEqual(deposits, {b"before": deposit, b"after": 3 * deposit})
 
-    def test_a_newer_protocol_asks_for_a_newer_library_whatever_its_encodings_are(self) -> None:
-        expected = "needs protocol 99.*update the tintype library"
-        answer = {"header": {"protocol_version": 99}}
+    def test_a_breaking_protocol_asks_for_a_newer_library_whatever_its_encodings_are(self) -> None:
+        expected = "needs protocol 1000.*update the tintype library"
+        answer = {"header": {"protocol_version": 1000}}
         checker = ProofChecker(Checkpoint(1, "ab" * 32))
         for read, document in [
             (checker.block, answer),
@@ -66,6 +66,6 @@ class UpgradeTest(unittest.TestCase):
         ]:
             with self.assertRaisesRegex(NotVerifiedError, expected) as raised:
                 read(document, "latest")
-            self.assertEqual((raised.exception.code, raised.exception.details), ("unverified", {"protocol": 99}))
+            self.assertEqual((raised.exception.code, raised.exception.details), ("unverified", {"protocol": 1000}))
         with self.assertRaisesRegex(Error, expected):
-            Genesis('{"protocol_version": 99}')
+            Genesis('{"protocol_version": 1000}')

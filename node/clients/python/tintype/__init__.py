@@ -50,6 +50,7 @@ from .meaning import (
     SetSpaceOwner,
     SignFor,
     Step,
+    Unrecognized,
     action_of,
     call_of,
 )
@@ -146,6 +147,7 @@ __all__ = [
     "UndecidedError",
     "Unit",
     "UnreachableError",
+    "Unrecognized",
     "action_of",
     "address_of",
     "call",

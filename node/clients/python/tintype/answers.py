@@ -16,6 +16,7 @@ from .meaning import (
     ProgramAction,
     SetProgramOwner,
     SetSpaceOwner,
+    Unrecognized,
     action_of,
     actions_of,
     failure_of,
@@ -207,6 +208,8 @@ class TransactionDetail:
                 if is_paid or (action.program == space and key is None):
                     return True
             match action:
+                case Unrecognized():
+                    return True
                 case SetSpaceOwner(name, owner) | SetProgramOwner(name, owner):
                     if owner == account or (name == space and key is None):
                         return True

@@ -13,8 +13,11 @@ from .keys import address_of, verify
 
 LEAF_TAG, INNER_TAG, HEADER_TAG, VALIDATORS_TAG, IDS_TAG, VOTE_TAG = 0x14, 0x15, 0x16, 0x18, 0x19, 0x21
 PRECOMMIT = 1
-# The versions of the chain protocol that this library verifies. They share all encodings.
+# The versions of the chain protocol that this library verifies. They share all encodings
+# (`docs/formats.md`, "Newer versions").
 PROTOCOL_VERSION_MIN = 5
+PROTOCOL_VERSION_MAX = 999
+# The newest version of which this library knows every operation.
 PROTOCOL_VERSION = 11
 # The protocol of the blocks before a migration. It differs only in having no `entry_deposit`.
 MIGRATED_PROTOCOL = 2
@@ -186,9 +189,10 @@ def transactions_root(ids: Sequence[str], outcomes: Sequence[str]) -> str:
 
 def explain_unsupported(version: int) -> tuple[str, str] | None:
     """The message and the help for a protocol that this library lacks. `None` if it supports the version."""
-    if PROTOCOL_VERSION_MIN <= version <= PROTOCOL_VERSION:
+    if PROTOCOL_VERSION_MIN <= version <= PROTOCOL_VERSION_MAX:
         return None
+    supported = f"{PROTOCOL_VERSION_MIN} to {PROTOCOL_VERSION_MAX}"
     return (
-        f"the chain needs protocol {version}, and this library supports {PROTOCOL_VERSION_MIN} to {PROTOCOL_VERSION}",
+        f"the chain needs protocol {version}, and this library supports {supported}",
         "update the tintype library" if version > PROTOCOL_VERSION else "use a library that supports this protocol",
     )

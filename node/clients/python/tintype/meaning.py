@@ -173,11 +173,18 @@ class ApproveUnit:
     decimals: int
 
 
+@dataclass(frozen=True)
+class Unrecognized:
+    """An operation of a later protocol. It may have any effect."""
+
+    kind: ClassVar[str] = "unrecognized"
+
+
 Note = Reference | Memo | Salt
 Approval = ApproveValidator | ApproveFees | ApproveProtocol | ApproveUnit | ApproveNetwork | ApproveMember
 ProgramAction = Deploy | Call | Renounce
 AccessAction = ApproveNetwork | ApproveMember | ReplaceKey | SignFor | SetSpaceOwner | SetProgramOwner
-Action = ProgramAction | AccessAction | Approval | Note | ReceiptsPage | Step
+Action = ProgramAction | AccessAction | Approval | Note | ReceiptsPage | Step | Unrecognized
 
 
 def action_of(operation: Operation) -> Action | None:
@@ -187,9 +194,10 @@ def action_of(operation: Operation) -> Action | None:
             return ApproveValidator(public_key, power)
         case Put("", key, value):
             try:
-                return _decode(key.decode(), value) or _decode_access(operation) or _decode_note(operation)
+                known = _decode(key.decode(), value) or _decode_access(operation) or _decode_note(operation)
             except (TypeError, ValueError, RecursionError):
-                return None
+                known = None
+            return known or Unrecognized()
     return None
 
 
@@ -303,6 +311,9 @@ def role_of(transaction: HasOperations) -> str:
 def failure_of(outcome: str, operations: Iterable[Operation]) -> str:
     """The error code for a failed outcome. It is exact, unless a validator has put an unsound change
     into one transaction with an operation on a program. Only the receipt tells these apart."""
+    operations = tuple(operations)
+    if Unrecognized() in actions_of(operations):
+        return outcome
     if outcome == USED_OUTCOME:
         # With a reference and an approval, the outcome cannot say which was repeated.
         meant = [action_of(one) or one for one in operations]
@@ -358,6 +369,8 @@ def reference_in(operations: tuple[Operation, ...]) -> str | None:
 def memo_in(operations: tuple[Operation, ...]) -> str | None:
     """The memo of the only payment."""
     meant = [action_of(one) or one for one in operations]
+    if Unrecognized() in meant:
+        return None
     payments = sum(isinstance(one, Transfer) or (isinstance(one, Call) and one.amount > 0) for one in meant)
     return next((one.text for one in meant if isinstance(one, Memo) and payments == 1), None)
 

@@ -191,7 +191,18 @@ impl NodeDir {
     }
 }
 
+/// Reads the genesis of a chain that this binary can execute.
 pub fn read_genesis(path: &Path) -> Result<Genesis, ConfigError> {
+    let genesis = read_genesis_as_client(path)?;
+    genesis.rules().map_err(|source| ConfigError::Genesis {
+        path: path.to_owned(),
+        source,
+    })?;
+    Ok(genesis)
+}
+
+/// Also accepts a newer, compatible protocol, which is enough to verify answers.
+pub fn read_genesis_as_client(path: &Path) -> Result<Genesis, ConfigError> {
     let text = read_text(path)?;
     Genesis::from_json(text.as_bytes()).map_err(|source| ConfigError::Genesis {
         path: path.to_owned(),

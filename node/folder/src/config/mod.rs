@@ -24,7 +24,7 @@ mod testnet_nodes;
 mod tokens;
 mod volumes;
 
-pub use dir::{COPIED_KEY, NodeDir, read_genesis};
+pub use dir::{COPIED_KEY, NodeDir, read_genesis, read_genesis_as_client};
 pub use error::{ConfigError, KeyFormatError};
 pub use files::{TEXT_BYTES_MAX, decode_text, is_stdin, open_input, read_bytes, read_text};
 pub use key_formats::{keys_in, parse_key};

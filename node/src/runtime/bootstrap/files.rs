@@ -85,6 +85,7 @@ impl Visit<'_> {
                 .read(info.peer, ChainFile::Genesis, TEXT_BYTES_MAX)
                 .ok()?;
             let genesis = Genesis::from_json(&bytes).ok()?;
+            genesis.rules().ok()?;
             (genesis.chain_id() == self.invitation.chain_id).then_some(genesis)
         })
     }

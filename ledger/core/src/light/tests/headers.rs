@@ -90,7 +90,6 @@ fn header_certificate_and_set_must_belong_together() {
         assert!(found.to_string().contains(error), "{found}");
     };
     refused("belongs to chain", &|h| h.header.chain = ChainId([6; 32]));
-    refused("protocol version 700", &|h| h.header.protocol_version = 700);
     refused("height 0", &|h| h.header.height = Height(0));
     refused("names validator set", &|h| {
         h.header.validators = Default::default()
@@ -107,4 +106,20 @@ fn a_header_of_the_legacy_protocol_is_verified() {
     old.header.protocol_version = LEGACY;
     old.certificate = certify(&old.header, &keys(1, 4));
     assert_eq!(verify_skipping(&CHAIN, &set(), &old, &set()), Ok(()));
+}
+
+#[test]
+fn a_newer_header_is_verified_unless_its_version_is_breaking() {
+    let verify = |version| {
+        let mut newer = certified(9, &keys(1, 4));
+        newer.header.protocol_version = version;
+        newer.certificate = certify(&newer.header, &keys(1, 4));
+        verify_skipping(&CHAIN, &set(), &newer, &set())
+    };
+    for compatible in [crate::protocol::NEWEST + 1, 999] {
+        assert_eq!(verify(compatible), Ok(()));
+    }
+    for refused in [4, 1000, u32::MAX] {
+        assert_eq!(verify(refused), Err(LightError::OtherProtocol(refused)));
+    }
 }

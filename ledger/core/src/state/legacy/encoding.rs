@@ -29,7 +29,11 @@ impl StoredGenesis {
     pub fn from_json(bytes: &[u8]) -> Result<Self, GenesisError> {
         match Genesis::from_json(bytes) {
             Err(GenesisError::Version(LEGACY)) => {}
-            read => return read.map(Self::from),
+            Err(error) => return Err(error),
+            Ok(genesis) => {
+                genesis.rules()?;
+                return Ok(genesis.into());
+            }
         }
         let malformed = |error: serde_json::Error| GenesisError::Malformed(error.to_string());
         let mut document: Value = serde_json::from_slice(bytes).map_err(malformed)?;
