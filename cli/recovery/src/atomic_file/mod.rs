@@ -1,6 +1,9 @@
 //! A file that appears under its name only when it is complete. It is written to a temporary file next to the target, which is deleted
 //! unless it is finished.
 //!
+//! A killed process cannot delete its temporary file. So each writer holds a lock on its own file,
+//! and deletes the temporary files in the same folder that nobody has locked.
+//!
 //! Only regular files are replaced. Renaming over a device, a pipe or a link would destroy something that this program did not create.
 
 use crate::{
@@ -9,12 +12,16 @@ use crate::{
 };
 use client::{Error, Result};
 use std::{
-    fs::{self, File, Permissions},
+    fs::{self, File},
     io,
-    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
 };
 use tempfile::{NamedTempFile, PersistError};
+
+/// Releases up to 0.1.4 write `.tintype-RANDOM.new` without a lock. The prefix must not match those
+/// files, because their writers may still be running.
+const TEMPORARY_PREFIX: &str = ".tintype-partial-";
+const TEMPORARY_SUFFIX: &str = ".new";
 
 pub struct AtomicFile<'a> {
     file: NamedTempFile,
@@ -43,12 +50,11 @@ impl<'a> AtomicFile<'a> {
             Some(folder) if !folder.as_os_str().is_empty() => folder,
             _ => Path::new("."),
         };
-        // The usual permissions of a new file, restricted by the umask.
+        remove_abandoned(folder);
         let file = tempfile::Builder::new()
-            .prefix(".tintype-")
-            .suffix(".new")
-            .permissions(Permissions::from_mode(0o666))
-            .tempfile_in(folder)
+            .prefix(TEMPORARY_PREFIX)
+            .suffix(TEMPORARY_SUFFIX)
+            .make_in(folder, create_locked)
             .map_err(|error| io_error("cannot write", target, &error))?;
         observer.partial_file(Some(file.path()));
         Ok(Self {
@@ -87,6 +93,37 @@ impl<'a> AtomicFile<'a> {
     }
 }
 
+fn create_locked(path: &Path) -> io::Result<File> {
+    let file = File::create_new(path)?;
+    // On a file system without locks, `remove_abandoned` gets none either, and deletes nothing.
+    let _ = file.lock();
+    if !path.try_exists()? {
+        // Another writer deleted the file before it was locked. This makes `tempfile` try again.
+        return Err(io::ErrorKind::AlreadyExists.into());
+    }
+    Ok(file)
+}
+
+/// Deletes the temporary files of killed writers. Ignores errors, such as for another user's file.
+fn remove_abandoned(folder: &Path) {
+    let Ok(entries) = fs::read_dir(folder) else {
+        return;
+    };
+    for entry in entries.flatten() {
+        let name = entry.file_name();
+        let name = name.to_string_lossy();
+        // NFS grants an exclusive lock only on a file that is open for writing.
+        if name.starts_with(TEMPORARY_PREFIX)
+            && name.ends_with(TEMPORARY_SUFFIX)
+            && entry.file_type().is_ok_and(|kind| kind.is_file())
+            && let Ok(file) = File::options().write(true).open(entry.path())
+            && file.try_lock().is_ok()
+        {
+            let _ = fs::remove_file(entry.path());
+        }
+    }
+}
+
 /// Checks that nothing exists at `target`, or only a regular file if it may be replaced.
 fn check_target(target: &Path, replace: bool) -> Result {
     let shown = target.display();
@@ -116,73 +153,4 @@ fn check_target(target: &Path, replace: bool) -> Result {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use std::{io::Write, os::unix::fs::symlink};
-
-    fn create(target: &Path, replace: bool) -> Result<AtomicFile<'static>> {
-        AtomicFile::create(target, replace, &crate::observer::Nobody)
-    }
-
-    fn names(dir: &Path) -> Vec<String> {
-        let entries = fs::read_dir(dir).unwrap();
-        let mut names: Vec<String> = entries
-            .map(|e| e.unwrap().file_name().into_string().unwrap())
-            .collect();
-        names.sort();
-        names
-    }
-
-    /// A device cannot be created without privileges, but a socket is handled in the same way.
-    #[test]
-    fn only_regular_files_are_replaced_with_force() {
-        let folder = tempfile::tempdir().unwrap();
-        let at = |name: &str| folder.path().join(name);
-        fs::write(at("file"), "kept").unwrap();
-        fs::create_dir(at("folder")).unwrap();
-        symlink(at("file"), at("link")).unwrap();
-        symlink(at("nowhere"), at("dangling")).unwrap();
-        let _socket = std::os::unix::net::UnixListener::bind(at("socket")).unwrap();
-        let before = names(folder.path());
-        for name in ["folder", "link", "dangling", "socket"] {
-            for replace in [false, true] {
-                let failure = create(&at(name), replace).err().unwrap();
-                assert_eq!(failure.code, "exists", "{name}: {failure}");
-            }
-        }
-        assert_eq!(names(folder.path()), before);
-        assert!(at("link").is_symlink() && at("dangling").is_symlink());
-    }
-
-    #[test]
-    fn a_file_is_replaced_only_with_force_and_only_when_complete() {
-        let folder = tempfile::tempdir().unwrap();
-        let target = folder.path().join("file");
-        let bystander = folder.path().join("file.new");
-        fs::write(&target, "old").unwrap();
-        fs::write(&bystander, "not ours").unwrap();
-        assert_eq!(create(&target, false).err().unwrap().code, "exists");
-        let mut output = create(&target, true).unwrap();
-        output.file().write_all(b"half").unwrap();
-        drop(output);
-        assert_eq!(names(folder.path()), ["file", "file.new"]);
-        assert_eq!(fs::read_to_string(&target).unwrap(), "old");
-        let mut output = create(&target, true).unwrap();
-        output.file().write_all(b"new").unwrap();
-        output.commit().unwrap();
-        assert_eq!(names(folder.path()), ["file", "file.new"]);
-        assert_eq!(fs::read_to_string(&target).unwrap(), "new");
-        assert_eq!(fs::read_to_string(&bystander).unwrap(), "not ours");
-    }
-
-    #[test]
-    fn a_file_created_in_the_meantime_is_kept() {
-        let folder = tempfile::tempdir().unwrap();
-        let target = folder.path().join("file");
-        let output = create(&target, false).unwrap();
-        fs::write(&target, "another's").unwrap();
-        assert_eq!(output.commit().unwrap_err().code, "exists");
-        assert_eq!(fs::read_to_string(&target).unwrap(), "another's");
-        assert_eq!(names(folder.path()), ["file"]);
-    }
-}
+mod tests;
