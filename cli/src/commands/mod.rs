@@ -95,7 +95,7 @@ Examples:
 Exit codes: 0 all is well; 1 a node does not answer, is not synced or reports a problem;
 4 nodes disagree or run different chains; 5 no node answers, or with --ready one is not ready.")]
     Status(StatusArgs),
-    /// Name the nodes on other hosts, for all commands and the explorer
+    /// Manage the remote nodes that commands and the explorer use
     #[command(subcommand)]
     #[command(after_help = "\
 Examples:
@@ -104,7 +104,7 @@ Examples:
   tintype remote list
   tintype remote remove oslo")]
     Remote(RemoteCommand),
-    /// Manage the tokens with which apps use a node's API
+    /// Manage a node's API tokens
     #[command(subcommand)]
     #[command(after_help = "\
 Examples:
@@ -112,7 +112,7 @@ Examples:
   TINTYPE_TOKEN=TOKEN tintype query account bob --node https://rome.example
   tintype token remove shop --dir /var/lib/tintype")]
     Token(token::TokenCommand),
-    /// Hold a validator's key, and sign for its node and a spare one
+    /// Run a remote signer that holds a validator's key
     #[command(after_help = "\
 Examples:
   tintype signer --dir /var/lib/tintype-signer --listen 192.0.2.7:26002 --allow ttpub1rryazy5rt64t6ym9mjp7hcnhjm29kf23jq4kkh2ck5q97usgw4xqnf5zwn")]
@@ -150,7 +150,7 @@ Examples:
   tintype query block latest
   tintype query changes                      # changes that need more approvals")]
     Query(QueryArgs),
-    /// Write, deploy and call programs: rules that the ledger enforces
+    /// Write, deploy and call programs (WebAssembly smart contracts)
     #[command(subcommand)]
     #[command(after_help = "\
 Examples:
@@ -204,7 +204,7 @@ Examples:
   tintype picture prove 1f0c9a7b 100 --json  # verify it with `tintype verify answer FILE`
   tintype picture check state.tintype        # offline")]
     Picture(PictureCommand),
-    /// Store a chain's snapshots and blocks as they come, until Ctrl-C
+    /// Back up a chain's snapshots and blocks continuously, until Ctrl-C
     #[command(after_help = "\
 Examples:
   tintype backup backups
@@ -229,7 +229,7 @@ Examples:
   tintype restore backups --dir new --to-height 1200
   tintype restore backups --dir new --label attempt-1 --key old/key --validator paris=PUBLIC_KEY")]
     Restore(Box<RestoreArgs>),
-    /// Convert a stopped testnet or node of protocol 2 (release a1a4e2f)
+    /// Convert a stopped testnet or node of protocol 2 (release 0.1.0)
     #[command(after_help = "\
 Examples:
   tintype migrate                            # ./testnet; the original files stay
@@ -276,7 +276,7 @@ Examples:
 
 For a new chain, create genesis.json with `tintype genesis` and copy it to every node's folder.")]
     Init(InitArgs),
-    /// Print the line with which another node joins this chain. It has no secret
+    /// Print an invitation for another node to join this chain. It contains no secret
     #[command(after_help = "\
 Example:
   tintype invite --dir /var/lib/tintype      # then, on the new host: tintype join LINE")]
@@ -306,7 +306,7 @@ Examples:
   tintype doctor                             # check the testnet
   tintype doctor --dir /var/lib/tintype      # check a node")]
     Doctor,
-    /// Print a script that completes commands and options in a shell
+    /// Generate a shell completion script
     #[command(after_help = "\
 Examples:
   tintype completions bash                   # in ~/.bashrc: source <(tintype completions bash)
@@ -355,7 +355,6 @@ impl Command {
             Self::Remote(_)
                 | Self::Restore(_)
                 | Self::Migrate(_)
-                | Self::Demo(_)
                 | Self::Init(_)
                 | Self::Join(_)
                 | Self::Genesis(_)

@@ -43,6 +43,12 @@ pub enum DemoCommand {
 /// # Errors
 /// Exit code 4 if the guarantee was broken.
 pub fn run(context: &Context, args: DemoArgs) -> Result {
+    // A demo kills nodes and spends money, so it must never run on the user's own network.
+    if context.dir_given || !context.nodes.is_empty() {
+        context.out.note(
+            "warning: a demo runs on its own temporary testnet, so --dir, TINTYPE_DIR and --node have no effect",
+        );
+    }
     match args.command {
         DemoCommand::Document { overwrite } => {
             stage::run(context, &Document::new(overwrite), args.seconds)

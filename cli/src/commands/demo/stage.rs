@@ -129,7 +129,7 @@ struct Seen {
     events: Vec<String>,
 }
 
-/// Runs a demo for some seconds and prints a summary.
+/// Runs a demo for some seconds and prints a summary, also after Ctrl-C.
 ///
 /// # Errors
 /// Exit code 4 if the guarantee was broken.
@@ -161,12 +161,15 @@ pub fn run(context: &Context, demo: &dyn Demo, seconds: u64) -> Result {
         stage.show(context.out, length, &signals);
         stage.is_over.store(true, Ordering::Relaxed);
     });
+    let report = stage.report();
+    if let Ok(report) = &report {
+        context.out.result(report, || report.text());
+    }
+    // The signal may have stopped the nodes, too. A missing report is not an error then.
     if signals.is_set() {
         return Err(Failure::silent(Exit::Interrupted));
     }
-    let report = stage.report()?;
-    context.out.result(&report, || report.text());
-    match report.ok {
+    match report?.ok {
         true => Ok(()),
         false => Err(Failure::silent(Exit::Disagreement)),
     }
@@ -437,8 +440,10 @@ impl DemoReport {
                     counted(self.under_way, "transaction")
                 ),
             ),
-            ("meanwhile", self.nodes.join(", ")),
         ];
+        if !self.nodes.is_empty() {
+            lines.push(("meanwhile", self.nodes.join(", ")));
+        }
         lines.extend(self.figures.iter().cloned());
         fields(&lines)
     }
