@@ -54,6 +54,27 @@ class Values(Scene):
     def snapshot(self):
         return self.net.snapshot_from("a", self.net.commit("a", self.net.sign("dave", TakeSnapshot())))
 
+    def test_a_record_with_a_binary_key_is_queried_in_hex(self):
+        self.net.commit("a", self.net.sign("alice", CreateSpace("binary"), Put("binary", b"\0/\xff", b"found")))
+        record = self.program("query record binary 0x002fff --hex --proof --dir a")
+        self.assertEqual((record["key_hex"], record["value"]), ("002fff", "found"))
+        self.program.write("record.json", record)
+        self.assertTrue(self.program(f"verify answer record.json --genesis {self.genesis}")["verified"])
+        self.program("query record binary 0x002fff --dir a", 3)
+        self.program("query record binary xyz --hex --dir a", 2)
+
+    def test_a_queried_block_is_verified_offline_with_its_transactions(self):
+        verify = f"verify answer block.json --genesis {self.genesis}"
+        for option in ("", "--proof"):
+            block = self.program(f"query block {self.height} {option} --dir a")
+            self.program.write("block.json", block)
+            report = self.program(verify)
+            self.assertTrue(report["verified"])
+            self.assertIn("movements", report["not_proven"])
+        block["transactions_detail"][0]["nonce"] += 1
+        self.program.write("block.json", block)
+        self.assertEqual(self.program(verify, 4)["error"]["code"], "verification_failed")
+
     def test_python_gives_integers_on_every_path(self):
         receipt, query = self.client.receipt(self.call.id), self.client.query("echo", "echo", VALUE)
         (streamed,) = next(self.client.events(start=self.height, space="echo")).receipts

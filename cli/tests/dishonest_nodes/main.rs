@@ -407,6 +407,6 @@ fn a_saved_answer_is_checked_offline() {
     assert_eq!((exit, &report["error"]["code"]), (4, &json!("unverified")));
     let (exit, report) = world.verify(&json!({"x": 1}));
     assert_eq!((exit, &report["error"]["code"]), (1, &json!("bad_answer")));
-    let (exit, report) = world.query(&node, "block 1 --proof");
+    let (exit, report) = world.query(&node, "accounts --proof");
     assert_eq!((exit, &report["error"]["code"]), (2, &json!("usage")));
 }

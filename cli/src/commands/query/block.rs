@@ -122,17 +122,20 @@ fn get_block(
     Ok((block, verified))
 }
 
-/// The JSON document of a block. It has the fields of the header, not the header itself.
+/// The JSON document of a block. It contains everything that `verify answer` needs.
 fn document(block: &api::Block, verified: bool) -> Value {
     json!({
         "height": block.height,
         "hash": block.hash,
         "parent": block.parent,
         "time": block.time,
+        "round": block.round,
         "proposer": block.proposer,
         "state_root": block.state_root,
         "transactions": block.transactions,
+        "outcomes": block.outcomes,
         "transactions_detail": null,
+        "header": block.header,
         "certificate": block.certificate,
         "verified": verified,
         "complete": block.transactions_detail.is_some(),

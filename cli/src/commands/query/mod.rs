@@ -24,6 +24,7 @@ use crate::{
         proofs::{trusting_checker, verification_text},
     },
     output::table::{fields, grouped, or_dash, table},
+    text::operation::key_text,
 };
 use clap::{Args, Subcommand};
 use client::{Answer, Client, ProofChecker, api, paths};
@@ -173,6 +174,9 @@ pub enum QueryCommand {
         space: String,
         /// Key of the record
         key: String,
+        /// Read the key as hex
+        #[arg(long)]
+        hex: bool,
     },
     /// Show a space's owner and writers, or with any of its options list records in the order of their keys
     Space(space::SpaceArgs),
@@ -209,7 +213,6 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
     let has_no_proof = matches!(
         args.command,
         QueryCommand::Tx { .. }
-            | QueryCommand::Block { .. }
             | QueryCommand::Fees
             | QueryCommand::Reference { .. }
             | QueryCommand::Members
@@ -221,7 +224,7 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
             | QueryCommand::Statement(_)
     ) || matches!(&args.command, QueryCommand::Space(space) if space.lists_records());
     if args.proof && has_no_proof {
-        let message = "--proof works only for one account, record or space, without a list of its records, or for the validators";
+        let message = "--proof works only for one block, account, record or space, without a list of its records, or for the validators";
         return Err(Failure::usage(message).help("remove --proof"));
     }
     let has_no_state = matches!(
@@ -259,7 +262,10 @@ fn show(context: &Context, args: &QueryArgs) -> Result {
         QueryCommand::Statement(what) => statement::run(context, args, what),
         QueryCommand::Reference { account, text } => reference::run(context, args, account, text),
         QueryCommand::Spaces => read(&lists::list_spaces),
-        QueryCommand::Record { space, key } => read(&|query| show_record(query, space, key)),
+        QueryCommand::Record { space, key, hex } => {
+            let key = typed::key_bytes(key, *hex)?;
+            read(&|query| show_record(query, space, &key))
+        }
         QueryCommand::Space(space) => space::run(context, space, args),
         QueryCommand::Members => read(&members::list_members),
         QueryCommand::Fees => read(&fees::show_fees),
@@ -295,10 +301,20 @@ fn show_account(query: &Query<'_>, address: Address) -> Result {
     query.print_entry((&answer.state_proof, verified), document, &pairs)
 }
 
-fn show_record(query: &Query<'_>, space: &str, key: &str) -> Result {
-    let name = (space.to_owned(), key.as_bytes().to_vec());
-    let (answer, verified) = query.get::<api::Record>(&paths::record(space, key), &name)?;
+fn record_path(space: &str, key: &[u8]) -> String {
+    if let Ok(text) = str::from_utf8(key) {
+        return paths::record(space, text);
+    }
+    let escapes: Vec<String> = key.iter().map(|byte| format!("%{byte:02X}")).collect();
+    format!("{}/{}", paths::records(space), escapes.concat())
+}
+
+fn show_record(query: &Query<'_>, space: &str, key: &[u8]) -> Result {
+    let name = (space.to_owned(), key.to_vec());
+    let path = record_path(space, key);
+    let (answer, verified) = query.get::<api::Record>(&path, &name)?;
     let record = &answer.record;
+    let key = String::from_utf8_lossy(key);
     let document = json!({
         "space": space, "key": key, "key_hex": record.key_hex, "value": record.value,
         "value_hex": record.value_hex, "version": record.version, "writer": record.writer,
@@ -307,7 +323,7 @@ fn show_record(query: &Query<'_>, space: &str, key: &str) -> Result {
     let hex = || format!("0x{}", record.value_hex);
     let pairs = [
         ("space", space.to_owned()),
-        ("key", key.to_owned()),
+        ("key", key_text(&key, &record.key_hex)),
         ("value", record.value.clone().unwrap_or_else(hex)),
         ("version", record.version.to_string()),
         ("writer", query.names().show(&record.writer)),

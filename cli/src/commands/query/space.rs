@@ -1,6 +1,6 @@
 //! `tintype query space`: shows a space, or lists its records.
 
-use super::{Query, QueryArgs};
+use super::{Query, QueryArgs, typed::key_bytes};
 use crate::{
     failure::{Failure, Result},
     nodes::context::Context,
@@ -49,11 +49,7 @@ impl SpaceArgs {
     }
 
     fn range(&self) -> Result<KeyRange> {
-        let bytes = |text: &String| match self.hex {
-            true => hex::decode(ledger::text::without_hex_prefix(text))
-                .map_err(|why| Failure::usage(format!("a key is not hex: {why}"))),
-            false => Ok(text.clone().into_bytes()),
-        };
+        let bytes = |text: &String| key_bytes(text, self.hex);
         let [prefix, from, to] = [&self.prefix, &self.from_key, &self.to_key]
             .map(|text| text.as_ref().map(bytes).transpose());
         let (prefix, from, to) = (prefix?.unwrap_or_default(), from?, to?);

@@ -1,10 +1,19 @@
-//! Turns the ids, hashes and heights that people type into the form that a node's paths take.
+//! Turns the keys, ids, hashes and heights that people type into the form that a node's paths take.
 
 use crate::failure::{Failure, Result};
 use ledger::text::{NumberError, parse_number, without_hex_prefix};
 
 /// A node takes fewer digits for a height.
 const HASH_DIGITS_MIN: usize = 8;
+
+/// The bytes of a record's key, which is typed as text or, with `--hex`, in hex.
+pub fn key_bytes(text: &str, is_hex: bool) -> Result<Vec<u8>> {
+    if !is_hex {
+        return Ok(text.as_bytes().to_vec());
+    }
+    hex::decode(without_hex_prefix(text))
+        .map_err(|why| Failure::usage(format!("a key is not hex: {why}")))
+}
 
 /// The digits of an id or a hash, or of a prefix of one.
 pub fn hash_digits(text: &str) -> String {

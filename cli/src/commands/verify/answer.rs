@@ -11,6 +11,7 @@ use clap::Args;
 use client::{
     Answer, ProofChecker, WaitingProof,
     api::{Account, Block, ChainParameters, Record, Space, Validators},
+    is_detail_of,
 };
 use ledger::{hash::StateRoot, light::Checkpoint, state::entries::Entry, units::Height};
 use node::config::read_genesis;
@@ -18,6 +19,20 @@ use recovery::input;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Map, Value, json};
 use std::path::PathBuf;
+
+/// What a block with details contains besides the signed transactions and their outcomes.
+const DETAILS_NOT_PROVEN: &[&str] = &[
+    "sent_transactions",
+    "role",
+    "actions",
+    "reference",
+    "memo",
+    "failure",
+    "failed_operation",
+    "receipt",
+    "receipts",
+    "movements",
+];
 
 #[derive(Debug, Args)]
 pub struct AnswerArgs {
@@ -120,15 +135,7 @@ fn check(checker: &ProofChecker<'_>, names: &Names, text: &[u8]) -> Result<Answe
     }
     if has("transactions") {
         let block: Block = read(document)?;
-        let name = block.height.to_string();
-        return Ok(AnswerCheckReport {
-            verified: checker.verify_block(&block, &name)?,
-            about: format!("block {name}"),
-            height: block.height,
-            state_root: block.state_root,
-            proven: Map::new(),
-            not_proven: &[],
-        });
+        return check_block(checker, &block);
     }
     if has("balance") {
         let answer: Account = read(document)?;
@@ -153,6 +160,27 @@ fn check(checker: &ProofChecker<'_>, names: &Names, text: &[u8]) -> Result<Answe
     } else {
         Err(unreadable_answer("unknown type of answer"))
     }
+}
+
+fn check_block(checker: &ProofChecker<'_>, block: &Block) -> Result<AnswerCheckReport> {
+    let name = block.height.to_string();
+    let verified = checker.verify_block(block, &name)?;
+    let mut not_proven: &[&str] = &[];
+    if let Some(details) = &block.transactions_detail {
+        if !details.iter().all(|detail| is_detail_of(detail, block)) {
+            let why = "the details of its transactions do not match the block";
+            return Err(checker.invalid_answer(why).into());
+        }
+        not_proven = DETAILS_NOT_PROVEN;
+    }
+    Ok(AnswerCheckReport {
+        verified,
+        about: format!("block {name}"),
+        height: block.height,
+        state_root: block.state_root,
+        proven: Map::new(),
+        not_proven,
+    })
 }
 
 fn report<A: Answer + Serialize>(
