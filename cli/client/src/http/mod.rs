@@ -11,6 +11,7 @@ mod proxy_variables;
 mod redirect;
 mod seen_block;
 mod tls;
+mod watched_stream;
 
 pub use ca_file::{BAD_CERTIFICATE_CODE, CaFile};
 pub use credentials::Credentials;
@@ -29,13 +30,12 @@ use std::{
     time::{Duration, Instant},
 };
 use ureq::{Agent, Body, RequestBuilder, SendBody, http::Response};
+use watched_stream::{PROBE_INTERVAL, WatchedStream};
 
 /// How long a node may be silent by default.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// What a request gets at or near the deadline, so that a very short timeout still sends.
 const REQUEST_TIMEOUT_MIN: Duration = Duration::from_millis(500);
-/// A node sends something on its event stream every 15 s. After this much silence it hangs.
-const STREAM_SILENCE_MAX: Duration = Duration::from_secs(35);
 /// The largest response is a block with many transactions.
 const RESPONSE_BYTES_MAX: u64 = 64 << 20;
 
@@ -289,7 +289,7 @@ impl Client {
                 Some(patience) => self.paced(&agent, request, patience),
                 None => request
                     .config()
-                    .timeout_per_read(Some(STREAM_SILENCE_MAX))
+                    .timeout_per_read(Some(PROBE_INTERVAL))
                     .build(),
             };
             let response = request.call();
@@ -398,7 +398,12 @@ impl Client {
             let (status, body) = self.read_response(&path, answer)?;
             return Err(self.error_from(&path, status, &body));
         }
-        let mut reader = io::BufReader::new(answer.into_body().into_reader());
+        let node = self.clone().with_deadline(None);
+        let stream = WatchedStream {
+            body: answer.into_body().into_reader(),
+            is_node_alive: || node.fetch("/health", PROBE_INTERVAL).is_ok(),
+        };
+        let mut reader = io::BufReader::new(stream);
         let (mut id, mut data) = (String::new(), String::new());
         loop {
             let mut line = String::new();
