@@ -2,6 +2,7 @@
 
 import { chainIn, nameChain, withChain } from './lib/routes.js';
 import { watch } from './network/connection.js';
+import { reloadForNewRemotes } from './network/new-remotes.js';
 import { Page } from './page.js';
 import { drawTop, listenToTop } from './top.js';
 
@@ -35,6 +36,7 @@ addEventListener('hashchange', async ({ oldURL }) => {
 await page.open();
 listenToTop();
 watch((summary) => {
+  reloadForNewRemotes(summary);
   page.update(summary);
   drawTop(page.context);
 });

@@ -12,7 +12,7 @@ import { drawLink } from './links.js';
 const PROPOSES_MAX_MS = 3000;
 
 /** What each node is doing, in a few words. @type {(node: NetworkNode, summary: Summary) => string} */
-export function activity(node, { certificate, speed, now, last }) {
+export function activity(node, { certificate, speed, now, nodeNow, last }) {
   const { sync, absence } = node;
   switch (node.condition) {
     case 'votes':
@@ -28,7 +28,7 @@ export function activity(node, { certificate, speed, now, last }) {
       return `${node.behind} blocks behind`;
     case 'down':
     case 'absent':
-      return `${node.condition} ${duration(now - absence.absent_since)}`;
+      return `${node.condition} ${duration(nodeNow - absence.absent_since)}`;
     case 'lost':
       return 'no answer';
     case 'diverged':

@@ -1,5 +1,6 @@
 // Connects a page to the watcher that all tabs share. Where browsers have no shared workers, the page has a watcher of its own.
 
+import { WORKER_NAME } from './new-remotes.js';
 import { allTokens, setTokens } from './tokens.js';
 
 // `index.html` also names this module, so that the worker starts while the browser still loads the rest of the page.
@@ -10,7 +11,7 @@ worker?.port.postMessage({ stored: allTokens() });
 
 function startWorker() {
   try {
-    return new SharedWorker(new URL('./worker.js', import.meta.url), { type: 'module', name: 'tintype' });
+    return new SharedWorker(new URL('./worker.js', import.meta.url), { type: 'module', name: WORKER_NAME });
   } catch {
     return null;
   }

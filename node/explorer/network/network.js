@@ -27,6 +27,8 @@ const TRANSACTIONS = 30;
 const START_MAX_MS = 5000;
 /** Sentences stay this long, so that one can read them. */
 const READING_MS = 1000;
+/** A `Date` header has whole seconds and takes time to arrive, so a smaller difference is noise. */
+const CLOCK_NOISE_MS = 3000;
 
 export class Network {
   /** @type {{ id: string, name: string } | null} */
@@ -62,6 +64,18 @@ export class Network {
   #hasList = false;
   /** Other URLs of nodes in the list. */
   #aliases = new Set();
+  /** How far the node's clock is ahead of the browser's. */
+  #clockOffsetMs = 0;
+
+  /**
+   * Reads the node's clock from the `Date` header of an answer. Browsers hide that header for other origins.
+   * @type {(date: string | null, now: number) => void}
+   */
+  readClock(date, now) {
+    if (!date) return;
+    const offset = Date.parse(date) - now;
+    if (Math.abs(offset - this.#clockOffsetMs) > CLOCK_NOISE_MS) this.#clockOffsetMs = offset;
+  }
 
   /**
    * Adds nodes that the page may use, first of all the one that it comes from. Returns those that are new.
@@ -215,6 +229,8 @@ export class Network {
     const nodes = describeNodes(this, witness?.status.absent_validators, speed.blocks, now);
     return {
       now,
+      /** `now` on the node's clock, to compare with times that nodes report. */
+      nodeNow: now + this.#clockOffsetMs,
       // Otherwise the page would say less than the node has written into it.
       isKnown: (this.blocks.last && this.validators.length > 0 && this.roots.hasHistory) || now > this.#start + START_MAX_MS || this.reset !== null,
       locked: this.locked,

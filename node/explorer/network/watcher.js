@@ -103,6 +103,7 @@ export class Watcher {
     const [before, chain, token] = [this.#network.urls.join(), this.#network.chain?.id, tokenOf(url)];
     try {
       const response = await open(withToken(url), '/v1/status', { signal: AbortSignal.timeout(ANSWER_MAX_MS) });
+      this.#network.readClock(response.headers.get('date'), Date.now());
       this.#network.answered(url, parseJson(await response.text()), Date.now());
     } catch (/** @type {any} */ error) {
       if (token !== tokenOf(url)) return this.#readStatus(url);

@@ -36,8 +36,12 @@ test('the page works under a path prefix, and watches the remotes that allow it'
   await shows(page, `oslo at ${oslo} answers, but does not allow this page`);
   await shows(page, `tintype remote add NAME ${home}`);
 
+  // A second tab keeps the old worker alive while the first one reloads.
+  const other = await page.context().newPage();
+  await other.goto(page.url());
+  await shows(other, /^rome.*9\.9\.9$/, 'tr');
   await setRemotes({ bern: await serve(t, (_, response) => response.end()) });
-  await shows(page, /bern at \S+ was added after this page was loaded/);
+  for (const tab of [page, other]) await shows(tab, /bern at \S+ answers, but does not allow this page/);
   assert.doesNotMatch(await page.locator('main').innerText(), /rome|oslo|down/);
 
   await page.goto(`${home}/explorer/index.html#/account/${bob}`);
@@ -59,10 +63,10 @@ test('an open page says where the blocks begin while the node prunes', async (t)
   assert.doesNotMatch(await page.locator('main').innerText(), /sent 4,321|There is none/);
 
   for (const [path, title] of [
-    [`block/${old.height}`, 'This is not kept any more'],
+    [`block/${old.height}`, 'This data is no longer stored'],
     [`search/${old.id}`, 'Nothing was found'],
-    [`blocks/${old.height}`, 'This is not kept any more'],
-    [`transaction/${old.id}`, 'The nodes say that there is no such thing'],
+    [`blocks/${old.height}`, 'This data is no longer stored'],
+    [`transaction/${old.id}`, 'Not found, according to the nodes'],
   ]) {
     await page.goto(`${testnet.url}/#chain=${testnet.chain}/${path}`);
     await shows(page, title, 'h1');

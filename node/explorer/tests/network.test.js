@@ -109,7 +109,7 @@ test('one node after the other fails, until the chain stops', () => {
   kill(network, 'node0', 400);
   const standing = { ready: false, stands_still_seconds: 3 };
   for (const name of ['node1', 'node3']) says(network, name, { ...standing, ...figure(4, 2) });
-  assert.equal(sentence(network, 4000), 'The chain stands still. node2 is down and node0 does not answer this page.');
+  assert.equal(sentence(network, 4000), 'The chain is stalled. node2 is down and node0 does not answer this page.');
   says(network, 'node1', { ...standing, ...figure(4, 0, 2) });
   const why = 'node2 is down and node0 does not answer this page. Only 2 of 4 validators can vote, and a block needs 3.';
   assert.equal(sentence(network, 11_000), `The chain has stopped. ${why}`);
@@ -144,6 +144,16 @@ test('a page that knows only its own node says at once who is absent', () => {
   assert.match(shown, /node3absent 4 minabsent since block 3.*tintype remote add node3 URL/);
   kill(network, 'node0', 200);
   assert.equal(sentence(network, 300), 'This node does not answer.');
+});
+
+test("an absence is measured with the node's clock", () => {
+  const network = testnet(4);
+  says(network, 'node0', figure(4, 3));
+  const browserNow = START + 3_600_000;
+  network.readClock(new Date(START).toUTCString(), browserNow);
+  network.readClock(null, browserNow);
+  const summary = network.summary(browserNow);
+  assert.equal(activity(summary.nodes[3], summary), 'absent 4 min');
 });
 
 test('what no node tells is unknown, whatever the certificates have', () => {
@@ -251,7 +261,7 @@ test('nobody proposes while no block comes', () => {
 test('a chain without blocks stands still, and the nodes say why', () => {
   const network = testnet(4);
   network.answered(urlOf('node0'), statusOf('node0', { problems: ['the disk is full'] }), START);
-  assert.equal(sentence(network, 20_000), 'The chain stands still. The disk is full.');
+  assert.equal(sentence(network, 20_000), 'The chain is stalled. The disk is full.');
 });
 
 test('a node keeps its place, also if it is known by two addresses or has begun a new chain', () => {
@@ -333,12 +343,12 @@ test('a state root that is not that of the block is found', () => {
   );
 });
 
-test('a node that lacks the rules of the chain needs a newer program', () => {
+test('a node that lacks the rules of the chain needs a newer binary', () => {
   const network = testnet(4);
   const problems = ['the chain was upgraded: block 11 needs protocol version 7'];
   network.answered(urlOf('node2'), statusOf('node2', { ready: false, problems }), START);
   says(network, 'node0', figure(4, 2));
-  assert.equal(sentence(network, 100), 'The chain is running. node2 needs a newer program, and any further failure would stop it.');
+  assert.equal(sentence(network, 100), 'The chain is running. node2 needs a newer binary, and any further failure would stop it.');
 });
 
 test('the first line has a problem that does not stop the chain', () => {
@@ -377,7 +387,7 @@ test('the first line blames a partition only if healing it would resume the chai
   kill(network, 'node1', 100);
   assert.equal(sentence(network, 2000), `A partition has stalled the chain. node1 does not answer this page. ${advice}`);
   kill(network, 'node2', 100);
-  assert.match(sentence(network, 20_000), /^The chain stands still. node1 and node2 .* simulates a partition.$/);
+  assert.match(sentence(network, 20_000), /^The chain is stalled. node1 and node2 .* simulates a partition.$/);
 });
 
 test('faults have the words of the command line, and affect only their links', () => {

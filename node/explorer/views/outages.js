@@ -32,7 +32,7 @@ export const outages = {
       cells: [
         h('a', { href: link('account', address) }, foreign(name ?? names.of(address))),
         time(from),
-        to === null ? h('span', { class: 'bad' }, `${duration(network.now - from)} so far`) : duration(to - from),
+        to === null ? h('span', { class: 'bad' }, `${duration(network.nodeNow - from)} so far`) : duration(to - from),
         // No links, because an outage outlasts pruned blocks.
         to_height === null ? `from ${count(from_height)}` : `${count(from_height)} to ${count(to_height)}`,
       ],
