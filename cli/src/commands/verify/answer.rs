@@ -14,7 +14,7 @@ use client::{
     is_detail_of,
 };
 use ledger::{hash::StateRoot, light::Checkpoint, state::entries::Entry, units::Height};
-use node::config::read_genesis;
+use node::config::read_genesis_as_client;
 use recovery::input;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Map, Value, json};
@@ -64,7 +64,7 @@ struct AnswerCheckReport {
 pub fn run(context: &Context, args: &AnswerArgs) -> Result {
     let checker = match (&args.genesis, args.trust) {
         (_, Some(trusted)) => ProofChecker::offline_with_block(trusted),
-        (Some(file), None) => ProofChecker::offline(read_genesis(file)?),
+        (Some(file), None) => ProofChecker::offline(read_genesis_as_client(file)?),
         (None, None) => ProofChecker::offline(Testnet::at(&context.dir).genesis().map_err(|failure| {
             failure.help("set --genesis to the chain's genesis.json, --dir to the folder that contains it, or --trust to the answer's block")
         })?),
