@@ -12,7 +12,7 @@ default:
 ci *STEP:
     .ci/run "$@"
 
-# Run the checks that take too long for `just ci`, on an optimised program. Do so before a release.
+# Run the checks that take too long for `just ci`, on the release archives. Do so before a release.
 ci-long:
     .ci/run long
 
@@ -23,6 +23,17 @@ tools:
 # Update the lock files of the workspaces in tests/ after a change of dependencies.
 locks:
     for manifest in tests/fuzz/Cargo.toml tests/objects/Cargo.toml ledger/programs/Cargo.toml; do cargo update --workspace --manifest-path "$manifest" || exit; done
+
+# Copy the version in Cargo.toml to all other manifests, templates and lock files.
+version: && locks
+    .ci/version --write
+    cargo update --workspace
+
+# Build the release archives for Linux into target/dist; `just dist x86_64` builds only one.
+[positional-arguments]
+dist *ARCHITECTURES:
+    .ci/tools dist "$@"
+    node/deploy/archive/build "$@"
 
 # Format all code.
 fmt:
@@ -66,7 +77,7 @@ steady TIMES="3":
 # Test snapshots in an object store, with a real S3 server.
 objects: (ci "objects")
 
-# Upgrade a running testnet of an earlier release to this program, under load.
+# Upgrade a running testnet of an earlier release to this binary, under load.
 upgrade-test *ARGS: (script "releases/upgrade.py" ARGS)
 
 # Run random steps of users and operators on real processes, and judge all answers with a model.
@@ -180,6 +191,15 @@ replay SEED:
 # Check the licences, sources and advisories of all dependencies; needs cargo-deny and the internet.
 deny *CHECKS="":
     cargo deny check {{CHECKS}}
+
+# Render the manual into target/book/html, and check its links; needs Python and npm.
+book:
+    .ci/book
+
+# Record the README's terminal animation with the binary in TINTYPE, or the one that Cargo built last.
+recording: python-packages
+    target/python/bin/pip install --quiet termtosvg-ng==1.4.1
+    target/python/bin/python docs/book/record.py
 
 # Build the documentation of all crates.
 docs:

@@ -9,6 +9,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
+from harness.pages import paste
 from harness.program import LAST_RELEASE, ROOT, TARGET, source_of
 
 ENV = os.environ | {"CARGO_TARGET_DIR": str(TARGET / "crates"), "CARGO_PROFILE_DEV_DEBUG": "false"}
@@ -37,6 +38,37 @@ STORER = bytes.fromhex(
 
 def cargo(folder, *words, given=""):
     return subprocess.check_output(["cargo", *words], cwd=folder, env=ENV, input=given, text=True)
+
+
+def unpack_crates(folder):
+    """Packages the workspace, and returns the unpacked folder of each crate by name."""
+    tests = [f"--exclude=tintype-{name}" for name in ("harness", "hostile", "simulator", "tests")]
+    options = ["--no-verify", "--allow-dirty", "--exclude-lockfile", f"--target-dir={folder}"]
+    cargo(ROOT, "package", "--quiet", "--workspace", *options, *tests)
+    crates = {}
+    for file in folder.glob("package/*.crate"):
+        with tarfile.open(file) as package:
+            package.extractall(folder, filter="data")
+        crates[file.stem.rpartition("-")[0]] = folder / file.stem
+    return crates
+
+
+def install(crates, prefix):
+    """Reuses the dependencies that the gate has compiled, which requires the same flags and profile."""
+    manifest = (ROOT / "Cargo.toml").read_text()
+    profile = manifest[manifest.index("[profile.dev]") :].splitlines()
+    config = [(ROOT / ".cargo/config.toml").read_text()]
+    # The packaged crates themselves compile faster without optimisation.
+    config += [line for line in profile if not line.startswith("tintype")]
+    config += ["[build]", f'build-dir = "{TARGET}"', "incremental = false", "[patch.crates-io]"]
+    config += [f'{name}.path = "{path}"' for name, path in crates.items() if name != "tintype"]
+    source = crates["tintype"]
+    (source / ".cargo").mkdir()
+    (source / ".cargo/config.toml").write_text("\n".join(config))
+    shutil.copy(ROOT / "Cargo.lock", source)
+    cargo(source, "update", "--quiet", "--workspace")
+    cargo(source, "install", "--debug", "--locked", "--path=.", f"--root={prefix}")
+    return prefix / "bin/tintype"
 
 
 def api_breaks(old, new, packages):
@@ -68,21 +100,12 @@ class Crates(unittest.TestCase):
                 file.write_text(file.read_text().replace('"tintype-ledger"', '"tintype-ledger-core"'))
             self.assertIn("Genesis.members", "\n".join(api_breaks(old, ROOT, ["tintype-ledger-core"])))
 
-    def test_the_program_compiles_from_packaged_crates(self):
-        tests = [f"--exclude=tintype-{name}" for name in ("harness", "hostile", "simulator", "tests")]
-        cargo(ROOT, "package", "--quiet", "--workspace", "--no-verify", "--allow-dirty", "--exclude-lockfile", *tests)
-        for file in (TARGET / "crates/package").glob("*.crate"):
-            with tarfile.open(file) as package:
-                package.extractall(self.folder, filter="data")
-        folders = {folder.name.rpartition("-")[0]: folder for folder in self.folder.iterdir()}
-        program = folders.pop("tintype")
-        shutil.copy(ROOT / "Cargo.lock", program)
-        cargo(
-            program,
-            "check",
-            "--quiet",
-            *(f'--config=patch.crates-io.{name}.path="{path}"' for name, path in folders.items()),
-        )
+    def test_the_binary_installs_from_packaged_crates(self):
+        crates = unpack_crates(self.folder)
+        for folder in crates.values():
+            for name in ("LICENSE-APACHE", "LICENSE-MIT"):
+                self.assertEqual((folder / name).read_text(), (ROOT / name).read_text())
+        paste(install(crates, self.folder), "bash", "README.md")
 
     def test_a_program_cannot_overflow_the_stack_of_a_dependent(self):
         (self.folder / "Cargo.toml").write_text(DEPENDENT)

@@ -1,0 +1,31 @@
+# Builds and tests the release archives, and attaches them to the run. It publishes nothing.
+# Checked with actionlint. No forge has run this workflow yet.
+name: Release
+
+on:
+  push:
+    tags: ["v*"]
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  archives:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The long checks compare the API with that of earlier releases.
+          fetch-depth: 0
+          persist-credentials: false
+      - run: sudo apt-get update && sudo apt-get install --yes just
+      - run: just dist
+      - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run long
+        env:
+          TINTYPE_ARCHIVES: target/dist
+      - uses: actions/upload-artifact@v6
+        with:
+          name: archives
+          path: target/dist
+          if-no-files-found: error

@@ -1,0 +1,45 @@
+"""Runs the `sh` blocks of a page of the manual, as a reader pastes them into a shell."""
+
+import os
+import re
+import shlex
+from dataclasses import replace
+from pathlib import Path
+
+from harness.program import ROOT, sandbox
+
+# A block that begins with ```sh exit=N must end with this exit code.
+BLOCK = re.compile(r"^```sh(?: exit=(\d+))?\n(.*?)^```", re.MULTILINE | re.DOTALL)
+PAGE_SECONDS_MAX = 300
+
+
+def script_of(page: str) -> str:
+    """Blocks that begin with `cargo` are left to the other steps of the gate."""
+    blocks = BLOCK.findall((ROOT / page).read_text())
+    comments = [block for _, block in blocks if re.search(r"(^|\s)#", block)]
+    assert not comments, f"{page}: an interactive zsh takes a comment for arguments: {comments}"
+    script = "".join(
+        f"code=0\n{{\n{block}}} || code=$?\ntest $code = {wanted}\n" if wanted else block
+        for wanted, block in blocks
+        if not block.startswith("cargo ")
+    )
+    assert script, f"{page} has no commands"
+    return script
+
+
+def paste(binary: Path, shell: str, page: str) -> str:
+    """Returns the output. Fails if a command fails."""
+    with sandbox(binary) as program:
+        folder = program.folder
+        (folder / "bin").mkdir()
+        (folder / "bin/tintype").symlink_to(program.binary)
+        # The sandbox stops only the testnets in it. TMPDIR stays, because the lock for choosing ports is there.
+        mktemp = f'mktemp() {{ command mktemp "$@" {shlex.quote(str(folder))}/XXXXXX; }}\n'
+        (folder / "script").write_text(mktemp + script_of(page))
+        env = program.env | {"PATH": f"{folder}/bin:{os.environ['PATH']}"}
+        reader = replace(program, binary=Path(shell), env=env, timeout_seconds=PAGE_SECONDS_MAX)
+        with (folder / "log").open("w") as log:
+            done = reader.execute("-eux -o pipefail script", input=b"", stdout=log, stderr=log)
+        last_lines = "\n".join((folder / "log").read_text().splitlines()[-40:])
+        assert done.returncode == 0, f"a command of {page} failed in {shell}:\n{last_lines}"
+        return (folder / "log").read_text()
