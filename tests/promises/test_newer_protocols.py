@@ -1,6 +1,8 @@
 """Clients keep working on a newer, compatible protocol. Commands that execute blocks stop."""
 
 import json
+import sqlite3
+from contextlib import closing
 
 from future_chain import GIFT, FutureChain, submitted
 from harness.program import text_of
@@ -113,6 +115,14 @@ class NewerProtocols(Scene):
     def test_the_mirror_stops_at_both_kinds_of_version(self):
         for url in (self.compatible, self.breaking):
             self.assert_fails(f"mirror before.sqlite --once --node {url}", 3, "unsupported_protocol")
+
+    def test_a_mirror_that_a_newer_binary_wrote_is_not_verified(self):
+        self.program("mirror newer.sqlite --once")
+        with closing(sqlite3.connect(self.program.folder / "newer.sqlite")) as database, database:
+            block, hash = database.execute("SELECT certified, block_hash FROM mirror").fetchone()
+            made_up = (bytes.fromhex(self.chain.translate(block.hex())), self.chain.translate(hash))
+            database.execute("UPDATE mirror SET certified = ?, block_hash = ?", made_up)
+        self.assert_fails("mirror verify newer.sqlite", 3, "unsupported_protocol")
 
     def test_a_node_refuses_a_genesis_that_clients_accept(self):
         genesis = self.program.read("testnet/genesis.json") | {"protocol_version": self.version}

@@ -50,7 +50,11 @@ impl TrustArgs {
         if let Some(trust) = self.given()? {
             return Ok(trust);
         }
-        let genesis = read_genesis(&Testnet::at(&context.dir).genesis_file()).map_err(|_| {
+        let file = Testnet::at(&context.dir).genesis_file();
+        let genesis = read_genesis(&file).map_err(|error| {
+            if file.exists() {
+                return error.into();
+            }
             let message = format!(
                 "cannot verify the snapshot: there is no genesis.json in {}",
                 context.dir.display()

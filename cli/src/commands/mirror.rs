@@ -90,6 +90,9 @@ impl SourceArgs {
             return Ok((Trust::SelfSigned, false));
         }
         let genesis: Genesis = context.client()?.get(paths::GENESIS)?;
+        genesis
+            .rules()
+            .map_err(|why| Failure::new(Exit::Refused, "unsupported_protocol", why.to_string()))?;
         Ok((Trust::Genesis(Box::new(genesis.into())), false))
     }
 

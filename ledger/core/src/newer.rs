@@ -3,7 +3,7 @@
 /// What is too new about some data. The text follows the words "FILE has".
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NewerData {
-    #[error("{what} {found}, but this program supports up to {supported}")]
+    #[error("{what} {found}, but this binary supports up to {supported}")]
     Version {
         /// What the number counts, such as "format version".
         what: &'static str,
@@ -12,7 +12,7 @@ pub enum NewerData {
     },
     /// Transactions have no version. This one does not decode, although its signature is valid.
     #[error(
-        "a transaction of a later protocol version, but this program supports up to {supported}"
+        "a transaction of a later protocol version, but this binary supports up to {supported}"
     )]
     Transaction { supported: u32 },
 }

@@ -177,7 +177,7 @@ const DEPOSIT_UNIT_BYTES: usize = 1024;
 /// This program lacks the rules of a version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "protocol version {0}, and this program supports {OLDEST} to {NEWEST}: use a program that supports version {0}"
+    "protocol version {0}, and this binary supports {OLDEST} to {NEWEST}: use a release that supports version {0}"
 )]
 pub struct UnsupportedProtocol(pub u32);
 

@@ -81,7 +81,7 @@ pub struct Absence {
     /// The validators that do not vote, ordered by address; null if the node does not know.
     #[serde(default)]
     pub absent_validators: Option<Vec<AbsentValidator>>,
-    /// How much more may fail while blocks go on; null if the node does not know.
+    /// How much more may fail before the chain stalls; null if the node does not know.
     #[serde(default)]
     pub fault_tolerance: Option<FaultTolerance>,
 }
@@ -109,7 +109,7 @@ pub struct AbsentValidator {
     pub absent_since: TimestampMs,
 }
 
-/// How much more may fail while blocks go on.
+/// How much more may fail before the chain stalls.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct FaultTolerance {
@@ -119,7 +119,7 @@ pub struct FaultTolerance {
     /// The voting power of the absent ones.
     #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub absent_power: Power,
-    /// How much more power may fail. Negative if so much is absent that no block becomes final.
+    /// How much more power may fail. Negative if so much is absent that the chain is stalled.
     pub spare_power: i64,
     /// How many more validators may fail, whichever they are.
     pub spare_validators: u64,

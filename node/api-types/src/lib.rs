@@ -143,7 +143,7 @@ pub struct Ready {
 pub struct Status {
     /// The node's name in its configuration.
     pub name: String,
-    /// Version of the program.
+    /// Version of the binary.
     pub version: String,
     /// The node's public key.
     #[cfg_attr(feature = "schema", schema(value_type = String))]

@@ -74,7 +74,7 @@ impl RemedyValidator {
     }
 }
 
-/// One way to go on. Take the first whose condition holds, and then look again.
+/// A recovery step. Follow the first one that applies, then check the status again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
@@ -159,11 +159,11 @@ RemedyKind::JoinNewChain => "the chain was restored or replaced, and this node i
             }
             RemedyKind::Reconnect => "a peer of it runs, or can be started".into(),
             RemedyKind::Rejoin => "no other node runs with this key".into(),
-            RemedyKind::RemoveMember => "that key has leaked, or should read no more".into(),
+            RemedyKind::RemoveMember => "that key has leaked, or should lose read access".into(),
             RemedyKind::Resync => "a restart has not helped".into(),
             RemedyKind::AcceptHole => "no node that has these blocks will come back".into(),
             RemedyKind::ClearEvidence => "only one machine has that key now".into(),
-            RemedyKind::Restore => "no validator still makes blocks, and no other remedy applies on any of them".into(),
+            RemedyKind::Restore => "no validator is producing blocks, and no other remedy applies on any of them".into(),
             _ => return None,
         })
     }
@@ -198,30 +198,30 @@ impl RemedyKind {
                  itself, if its disk works and has room"
             }
             Self::FreeSpace => "Free space on the node's disk",
-            Self::FixFiles => "Correct the file or the setting that the problem names",
-            Self::SetClock => "Set the clock that the problem names, and run NTP",
+            Self::FixFiles => "Fix the file or setting named in the error",
+            Self::SetClock => "Correct the clock named in the error, and run NTP",
             Self::UpdateProgram => "Install a newer tintype, and restart the node",
             Self::Resume => "Resume the node",
             Self::Start => "Start the node",
             Self::StartSigner => "Start the signer with its usual options, or reconnect it",
             Self::FixSigner => {
-                "Plug the signer's device in again, or correct what it names and restart it"
+                "Plug the signer's device in again, or fix the error that the signer reports and restart it"
             }
             Self::AddMember => "Admit the node",
             Self::RemoveMember => "Remove the key from the members, or it still gets every block",
-            Self::Restart => "Restart the node, unless removing an outside cause ends the problem",
+            Self::Restart => "Restart the node, unless fixing an external cause clears the problem",
             Self::FromBackup => "Start the node once without its write-ahead log",
             Self::Rejoin => {
-                "Make the folder again, with the saved key in KEY_FILE and the LINE that `tintype \
+                "Recreate the folder, with the saved key in KEY_FILE and the LINE that `tintype \
                  invite` prints on another node. Add your earlier options, such as --listen and \
                  --http, and put other settings back before you start the node"
             }
-            Self::Reconnect => "Check the node's network and its peers, and start those",
+            Self::Reconnect => "Check the node's network connection, and start its peers",
             Self::StartValidators => {
                 "Start or reconnect the missing validators. `tintype status` on their hosts says \
                  what they need"
             }
-            Self::Wait => "Wait, because the node is solving this itself",
+            Self::Wait => "Wait for the node to recover by itself",
             Self::Inspect | Self::Unknown => "Read the node's log, and check its host",
             Self::Repair => "Restart the node once, and let it set damaged blocks aside",
             Self::Resync => "Restart the node once, and let it fetch its blocks again",
@@ -242,8 +242,8 @@ impl RemedyKind {
                 "a validator votes again only after the others have made three blocks"
             }
             Self::Repair => {
-                "the blocks up to the damaged one must come from peers again, or else stay a hole \
-                 in the node's history"
+                "the blocks up to the damaged one must be downloaded again, or the node's \
+                 history will have a gap"
             }
             Self::AcceptHole => "the node serves no block up to the damaged one",
             Self::Resync => "blocks that no peer has are no longer served",
@@ -251,8 +251,8 @@ impl RemedyKind {
                 "otherwise the key can sign twice, and the chain can fork"
             }
             Self::Restore => {
-                "the chain gets a new id, so clients need the new genesis. What no source has is \
-                 lost, and the report says what it knows of that"
+                "the chain gets a new id, so clients need the new genesis. Data that is in none \
+                 of the sources is lost; the report lists the known losses"
             }
             _ => return None,
         })

@@ -44,9 +44,9 @@ pub struct UpgradeValidator {
     pub address: Address,
     #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub power: Power,
-    /// The version of its program; null if it is not connected to the answering node.
+    /// The version of its binary; null if it is not connected to the answering node.
     pub version: Option<String>,
-    /// The highest protocol version of its program; null if it is not connected.
+    /// The highest protocol version of its binary; null if it is not connected.
     pub supports: Option<u32>,
     /// Whether it has approved a version that is not in force yet.
     pub approved: bool,

@@ -103,7 +103,7 @@ test('approvals that name or replace a validator are sentences', () => {
   const approve = (/** @type {any} */ change) => say([{ kind: 'put', space: '', key: 'validator', key_hex: '', value: JSON.stringify(change) }]);
   assert.equal(approve({ public_key: NODE, power: 2, name: 'oslo', replaces: null }), 'alice approved oslo (cccccccc) as a validator with power 2');
   assert.equal(approve({ public_key: NODE, power: 1, name: null, replaces: BOB }), 'alice approved cccccccc in place of bob');
-  for (const wrong of [null, { public_key: 'x', power: 1 }, { public_key: NODE }]) assert.match(approve(wrong), /^alice wrote/);
+  for (const wrong of [null, { public_key: 'x', power: 1 }, { public_key: NODE }]) assert.match(approve(wrong), /unrecognized/);
 });
 
 test('characters that hide or reorder text are made visible', () => {

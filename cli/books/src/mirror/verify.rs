@@ -24,7 +24,7 @@ use ledger::{
 };
 use recovery::{
     trust::Trust,
-    walk::{ChainSource, Walk},
+    walk::{ChainSource, Walk, check_protocol},
 };
 use serde::Serialize;
 use std::{collections::BTreeMap, ops::RangeInclusive};
@@ -70,6 +70,7 @@ pub fn verify(place: &str, trust: &Trust, sources: &mut [ChainSource<'_>]) -> Re
     let mut database = place::open(place, false)?;
     database.begin(false)?;
     let block = last_block(&mut *database)?;
+    check_protocol(&block.header)?;
     let (height, mut strays) = (block.header.height, Vec::new());
     let tree = load_tree(&mut *database, &mut |table, row| {
         strays.extend((strays.len() < NAMED_MAX).then_some((table, row)))

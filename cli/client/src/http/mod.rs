@@ -452,8 +452,7 @@ impl Client {
 
     fn unexpected(&self, path: &str, why: &serde_json::Error) -> Error {
         let message = format!("unexpected response of {} to {path}: {why}", self.label());
-        Error::failed("bad_answer", message)
-            .help("the node may run another version of this program")
+        Error::failed("bad_answer", message).help("the node may run a different version of tintype")
     }
 
     /// Converts an HTTP error response to an error.

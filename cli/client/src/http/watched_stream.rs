@@ -8,10 +8,11 @@ use std::{
     time::Duration,
 };
 
-/// The silence after which the node is probed, and the time that it has to answer.
-pub(super) const PROBE_INTERVAL: Duration = Duration::from_secs(5);
+/// The silence after which the node is probed, and the time that it has to answer. With less
+/// than other requests get, streams would break on slow links that are otherwise usable.
+pub(super) const PROBE_INTERVAL: Duration = super::REQUEST_TIMEOUT;
 /// After this many probes, two keep-alive comments are missing: the connection itself is dead.
-const PROBES_MAX: usize = 6;
+const PROBES_MAX: usize = 3;
 
 pub(super) struct WatchedStream<R, F> {
     /// A response body whose reads time out after [`PROBE_INTERVAL`].

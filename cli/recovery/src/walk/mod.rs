@@ -33,6 +33,14 @@ use ledger::{
 };
 use std::ops::RangeInclusive;
 
+/// Refuses a block that this binary cannot execute, although it may be able to verify its header.
+pub fn check_protocol(header: &Header) -> Result {
+    Rules::of(header.protocol_version).map(drop).map_err(|why| {
+        let message = format!("block {} has {why}", header.height);
+        Error::new(ErrorKind::Refused, "unsupported_protocol", message)
+    })
+}
+
 /// A block and the state after it.
 #[derive(Clone, Debug)]
 pub struct Tip {
@@ -214,13 +222,7 @@ impl Walk {
                         .certificate
                         .verify_for(header.height, header.hash(), &chain, voters);
                 certified.map_err(|e| invalid(&e))?;
-                Rules::of(header.protocol_version).map_err(|why| {
-                    Error::new(
-                        ErrorKind::Refused,
-                        "unsupported_protocol",
-                        format!("block {} has {why}", header.height),
-                    )
-                })?;
+                check_protocol(header)?;
                 // The validators have verified the signatures, and execution checks the ids.
                 let block = committed.block.clone().from_own_log();
                 Some(Execution::run(&state, &block).map_err(|e| invalid(&e))?)

@@ -32,6 +32,7 @@ const DETAILS_NOT_PROVEN: &[&str] = &[
     "receipt",
     "receipts",
     "movements",
+    "fee",
 ];
 
 #[derive(Debug, Args)]

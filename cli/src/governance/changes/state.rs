@@ -281,7 +281,10 @@ struct Records(BTreeMap<Key, Record>);
 
 impl Records {
     fn of(checker: &ProofChecker<'_>, client: &Client, proof: &api::StateProof) -> Result<Self> {
-        let rules = proof.header.as_ref().map(|h| Rules::for_client(h.protocol_version));
+        let rules = proof
+            .header
+            .as_ref()
+            .map(|h| Rules::for_client(h.protocol_version));
         let all = match rules {
             Some(Ok(rules)) if rules.names_validators => {
                 get_entries(checker, client, proof, reserved::subtree())?

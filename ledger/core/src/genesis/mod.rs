@@ -324,7 +324,9 @@ impl Genesis {
         let why = match members.iter().find(|key| !key.can_be_owned()) {
             Some(key) => format!("the member {} is not a valid public key", key.to_bech32()),
             None if members.len() > MEMBERS_MAX => format!("it has over {MEMBERS_MAX} members"),
-            None if !self.client_rules()?.controls_access => "a private chain needs protocol 10".into(),
+            None if !self.client_rules()?.controls_access => {
+                "a private chain needs protocol 10".into()
+            }
             None => return Ok(()),
         };
         Err(GenesisError::Malformed(why))

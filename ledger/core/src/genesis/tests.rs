@@ -56,7 +56,10 @@ fn a_newer_genesis_verifies_answers_but_executes_nothing() {
     genesis.protocol_version = 999;
     let read = Genesis::from_json(genesis.to_json().as_bytes()).unwrap();
     assert_eq!(VerifiedState::genesis(&read).unwrap().root(), root);
-    assert_eq!(State::genesis(&read).err(), Some(GenesisError::Version(999)));
+    assert_eq!(
+        State::genesis(&read).err(),
+        Some(GenesisError::Version(999))
+    );
 
     genesis.protocol_version = 1000;
     let refused = Genesis::from_json(genesis.to_json().as_bytes());

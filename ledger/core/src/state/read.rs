@@ -16,7 +16,7 @@ const VALUE_BYTES_MAX: usize = 1 << 20;
 
 /// The state has an entry at this place whose bytes this program does not understand.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the state's entry at {0} cannot be decoded; this program may be older than the data")]
+#[error("the state's entry at {0} cannot be decoded; this binary may be older than the data")]
 pub struct UnreadableEntry(pub Place);
 
 impl State {

@@ -39,7 +39,7 @@ pub enum StoreError {
 
     /// The file has another kind, or an older format version, than this program reads.
     #[error(
-        "this program cannot read {}: {what}; use the version of tintype that wrote it, or another folder", .path.display()
+        "this binary cannot read {}: {what}; use the version of tintype that wrote it, or another folder", .path.display()
     )]
     Format {
         path: PathBuf,

@@ -143,7 +143,7 @@ impl FileHeader {
         if version != FORMAT_VERSION {
             return Err(StoreError::format(
                 path,
-                format!("it has format version {version}, this program reads {FORMAT_VERSION}"),
+                format!("it has format version {version}, this binary reads {FORMAT_VERSION}"),
             ));
         }
         let is_prepended = bytes[10] == PREPENDED_SEGMENT && kind == FileKind::LogSegment;

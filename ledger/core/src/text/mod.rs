@@ -122,7 +122,7 @@ pub fn without_hex_prefix(text: &str) -> &str {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum NumberError {
-    #[error("a comma may only stand between groups of three digits, and there are no fractions")]
+    #[error("a comma may only appear between groups of three digits, and there are no fractions")]
     Comma,
     #[error("there are no fractions, and a point does not group digits: write 1000 or 1,000")]
     Point,
