@@ -8,8 +8,9 @@ becomes an operation that no client knows, with the same effect on the state.
 import json
 import threading
 from dataclasses import asdict, replace
+from typing import Any
 
-from harness.program import HTTP, fetch, request
+from harness.program import HTTP, Program, fetch, request
 
 from tintype import Put, SecretKey, Transaction, Transfer
 from tintype.blocks import VOTE_TAG, Certificate, Header, transaction_ids_hash, transactions_root, vote_content
@@ -19,26 +20,26 @@ GIFT = 777
 NEW_OPERATION = {"kind": "put", "space": "", "key": "gift", "key_hex": b"gift".hex(), "value": "", "value_hex": ""}
 
 
-def submitted(body):
+def submitted(body: bytes) -> list[str]:
     """The transactions of a request in hex. The Python client sends them as bytes."""
     if body.startswith(b"["):
-        return json.loads(body)
+        return list(json.loads(body))
     return [one.hex() for one in decode(tuple[bytes, ...], body)]
 
 
 class FutureChain:
-    def __init__(self, program, version, first_height):
+    def __init__(self, program: Program, version: int, first_height: int) -> None:
         self.node = program.url("testnet/node0")
         self.validator = SecretKey.load(program.folder / "testnet/node0/key")
         self.version = version
         self.next_height = first_height
         self.lock = threading.Lock()
         # The made-up bytes for real ones, in hex.
-        self.replacements = {}
-        self.headers = {}
-        self.gifts = set()
+        self.replacements: dict[str, str] = {}
+        self.headers: dict[int, Header] = {}
+        self.gifts: set[str] = set()
 
-    def answer(self, path, body):
+    def answer(self, path: str, body: bytes | None) -> tuple[int, bytes] | None:
         """For `harness.proxy.proxy`."""
         if path.startswith("/v1/log/"):
             with HTTP.open(self.node + path) as response:
@@ -50,7 +51,7 @@ class FutureChain:
         status, text = request(self.node + path, body and submitted(body))
         return status, json.dumps(json.loads(self.translate(text), object_hook=self.rewrite_object)).encode()
 
-    def translate(self, text):
+    def translate(self, text: str) -> str:
         with self.lock:
             latest = fetch(f"{self.node}/v1/light/latest")["header"]["height"]
             while self.next_height <= latest:
@@ -61,7 +62,7 @@ class FutureChain:
                 text = text.replace(real, self.replacements[real])
         return text
 
-    def rewrite_object(self, fields):
+    def rewrite_object(self, fields: dict[str, Any]) -> dict[str, Any]:
         if "next_validators" in fields and fields["height"] in self.headers:
             return asdict(self.headers[fields["height"]]) | {"new_field": 1}
         if fields.get("transaction") in self.gifts:
@@ -70,7 +71,7 @@ class FutureChain:
             return fields | {"kind": "gift"}
         return fields
 
-    def rewrite_block(self, block):
+    def rewrite_block(self, block: dict[str, Any]) -> None:
         ids = [self.rewrite_transaction(one["transaction"]) for one in block["transactions_detail"]]
         real = from_json(Header, block["header"])
         header = replace(
@@ -87,7 +88,7 @@ class FutureChain:
         self.replacements[real.hash] = header.hash
         self.replacements[certificate.signatures[0].signature] = self.validator.sign(VOTE_TAG, vote)
 
-    def rewrite_transaction(self, digits):
+    def rewrite_transaction(self, digits: str) -> str:
         real = Transaction.decode(bytes.fromhex(digits))
         match real.operations:
             case [Transfer(amount=amount)] if amount == GIFT:

@@ -41,7 +41,7 @@ try {
   const forged = await client.get('/v1/blocks/2?details=true');
   forged.header.time += 1;
   await page.route('**/v1/blocks/**', (route) => route.fulfill({ json: forged }));
-  await shows('/block/2', 'it is not in the past of this chain');
+  await shows('/block/2', 'it is not in the history from before the restore');
 } finally {
   await browser.close();
 }

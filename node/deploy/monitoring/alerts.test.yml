@@ -14,7 +14,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: tintype, validator: oslo, address: tt1, severity: warning}
             exp_annotations:
-              summary: Validator oslo does not vote
+              summary: Validator oslo is not voting
               runbook_url: docs/monitoring.md#tintypevalidatorabsent
 
   - interval: 1m
@@ -42,7 +42,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: tintype, severity: critical}
             exp_annotations:
-              summary: Too many validators of tintype are absent for a block to become final
+              summary: Too many validators of tintype are absent to commit blocks
               runbook_url: docs/monitoring.md#tintypequorumlost
 
   - interval: 1m
@@ -59,7 +59,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: tintype, severity: critical}
             exp_annotations:
-              summary: No node of tintype gets blocks
+              summary: No node of tintype is receiving blocks
               runbook_url: docs/monitoring.md#tintypechainstalled
 
   - interval: 1m
@@ -88,7 +88,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: tintype, instance: a, severity: warning}
             exp_annotations:
-              summary: a is a validator, but does not vote
+              summary: a is a validator, but is not voting
               runbook_url: docs/monitoring.md#tintypevalidatornotvoting
 
   - interval: 1m
@@ -116,7 +116,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: tintype, instance: a, severity: critical}
             exp_annotations:
-              summary: a does not answer
+              summary: a is not responding
               runbook_url: docs/monitoring.md#tintypenodedown
 
   - interval: 1m
@@ -142,7 +142,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: tintype, instance: a, severity: warning}
             exp_annotations:
-              summary: a does not follow the chain
+              summary: a is not following the chain
               runbook_url: docs/monitoring.md#tintypenodenotready
 
   - interval: 1m
@@ -155,7 +155,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: tintype, instance: a, severity: critical}
             exp_annotations:
-              summary: a computes another state than the chain
+              summary: a has diverged from the chain
               runbook_url: docs/monitoring.md#tintypediverged
 
   - interval: 1m
@@ -168,7 +168,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: tintype, instance: a, severity: critical}
             exp_annotations:
-              summary: A validator has signed another state root than a
+              summary: A validator has signed a different state root than a
               runbook_url: docs/monitoring.md#tintyperootsdiffer
 
   - interval: 1m
@@ -210,7 +210,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: tintype, instance: a, severity: warning}
             exp_annotations:
-              summary: The votes of a do not count
+              summary: The votes of a are missing from certificates
               runbook_url: docs/monitoring.md#tintypevotesdonotcount
 
   - interval: 1m
@@ -223,7 +223,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: tintype, instance: a, severity: critical}
             exp_annotations:
-              summary: The program of a is too old for the chain
+              summary: The tintype binary on a is too old for the chain
               runbook_url: docs/monitoring.md#tintypeneedsupgrade
 
   - interval: 1m
@@ -291,7 +291,7 @@ tests:
         exp_alerts:
           - exp_labels: {job: tintype, instance: a, severity: critical}
             exp_annotations:
-              summary: The backup a does not follow the chain
+              summary: The backup a is not following the chain
               runbook_url: docs/monitoring.md#tintypebackupfailing
 
   - interval: 1m
@@ -304,5 +304,5 @@ tests:
         exp_alerts:
           - exp_labels: {job: tintype, instance: a, severity: warning}
             exp_annotations:
-              summary: The backup a lacks blocks
+              summary: The backup a is missing blocks
               runbook_url: docs/monitoring.md#tintypebackupincomplete

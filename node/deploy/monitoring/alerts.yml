@@ -8,7 +8,7 @@ groups:
         expr: max by (job, validator, address) (tintype_validator_absent) == 1
         labels: {severity: warning}
         annotations:
-          summary: "Validator {{ $labels.validator }} does not vote"
+          summary: "Validator {{ $labels.validator }} is not voting"
           runbook_url: docs/monitoring.md#tintypevalidatorabsent
 
       - alert: TintypeNoSpareValidator
@@ -26,7 +26,7 @@ groups:
         expr: min by (job) (tintype_spare_power) < 0
         labels: {severity: critical}
         annotations:
-          summary: "Too many validators of {{ $labels.job }} are absent for a block to become final"
+          summary: "Too many validators of {{ $labels.job }} are absent to commit blocks"
           runbook_url: docs/monitoring.md#tintypequorumlost
 
       - alert: TintypeChainStalled
@@ -36,7 +36,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "No node of {{ $labels.job }} gets blocks"
+          summary: "No node of {{ $labels.job }} is receiving blocks"
           runbook_url: docs/monitoring.md#tintypechainstalled
 
       - alert: TintypeValidatorMissesVotes
@@ -57,7 +57,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is a validator, but does not vote"
+          summary: "{{ $labels.instance }} is a validator, but is not voting"
           runbook_url: docs/monitoring.md#tintypevalidatornotvoting
 
       - alert: TintypeAbsenceUnknown
@@ -73,7 +73,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} is not responding"
           runbook_url: docs/monitoring.md#tintypenodedown
 
       - alert: TintypeNodeBehind
@@ -89,21 +89,21 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not follow the chain"
+          summary: "{{ $labels.instance }} is not following the chain"
           runbook_url: docs/monitoring.md#tintypenodenotready
 
       - alert: TintypeDiverged
         expr: tintype_diverged == 1
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} computes another state than the chain"
+          summary: "{{ $labels.instance }} has diverged from the chain"
           runbook_url: docs/monitoring.md#tintypediverged
 
       - alert: TintypeRootsDiffer
         expr: tintype_roots_differing > 0
         labels: {severity: critical}
         annotations:
-          summary: "A validator has signed another state root than {{ $labels.instance }}"
+          summary: "A validator has signed a different state root than {{ $labels.instance }}"
           runbook_url: docs/monitoring.md#tintyperootsdiffer
 
       - alert: TintypeDoubleSigning
@@ -126,14 +126,14 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The votes of {{ $labels.instance }} do not count"
+          summary: "The votes of {{ $labels.instance }} are missing from certificates"
           runbook_url: docs/monitoring.md#tintypevotesdonotcount
 
       - alert: TintypeNeedsUpgrade
         expr: tintype_needs_upgrade == 1
         labels: {severity: critical}
         annotations:
-          summary: "The program of {{ $labels.instance }} is too old for the chain"
+          summary: "The tintype binary on {{ $labels.instance }} is too old for the chain"
           runbook_url: docs/monitoring.md#tintypeneedsupgrade
 
       - alert: TintypeJobFailing
@@ -149,7 +149,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "The backup {{ $labels.instance }} does not follow the chain"
+          summary: "The backup {{ $labels.instance }} is not following the chain"
           runbook_url: docs/monitoring.md#tintypebackupfailing
 
       - alert: TintypeBackupIncomplete
@@ -157,7 +157,7 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "The backup {{ $labels.instance }} lacks blocks"
+          summary: "The backup {{ $labels.instance }} is missing blocks"
           runbook_url: docs/monitoring.md#tintypebackupincomplete
 
       - alert: TintypeDiskLow

@@ -258,7 +258,7 @@ async function followBack(from, block, fetchBlock) {
 
 /** Checks the hash of a block, and its validators. @type {(wanted: string, block: LightBlock) => Promise<LightBlock>} */
 async function withHash(wanted, block) {
-  if ((await headerHash(block.header)) !== wanted) throw invalid('it is not in the past of this chain');
+  if ((await headerHash(block.header)) !== wanted) throw invalid('it is not in the history from before the restore');
   if ((await validatorsHash(block.validators)) !== block.header.validators) throw invalid('its header names other validators');
   return block;
 }

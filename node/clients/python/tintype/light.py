@@ -202,7 +202,7 @@ def _has_trusted_signers(trusted: tuple[Validator, ...], block: LightBlock) -> b
 
 def _with_hash(wanted: str, block: LightBlock) -> LightBlock:
     if block.header.hash != wanted:
-        raise ValueError(f"the header of height {block.header.height} is not in the past of this chain")
+        raise ValueError(f"the header of height {block.header.height} is not in the history from before the restore")
     if validators_hash(block.validators) != block.header.validators:
         raise ValueError("the header names other validators")
     return block

@@ -480,7 +480,7 @@ class Sender:
         """The first transaction cannot pay its fee. The later ones must not wait for its nonce."""
         first, *later = self._undecided
         nonce, reason = first.versions[-1].nonce, statuses[0].message.partition("; it may still be")[0]
-        refusal = RefusedError(UNPAID, reason, "transfer something to the sender first")
+        refusal = RefusedError(UNPAID, reason, "fund the sender's account first")
         # Whoever has stored a later one could send it, besides the one that has moved up.
         can_move_up = self._on_signed is None and not any(one.may_be_held or one.is_named for one in later)
         if later and not can_move_up and first.error is None:
