@@ -199,7 +199,7 @@ book:
 # Record the README's terminal animation with the binary in TINTYPE, or the one that Cargo built last.
 recording: python-packages
     target/python/bin/pip install --quiet termtosvg-ng==1.4.1
-    target/python/bin/python docs/book/record.py
+    target/python/bin/python docs/book/recording.py
 
 # Build the documentation of all crates.
 docs:

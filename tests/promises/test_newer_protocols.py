@@ -55,12 +55,12 @@ class NewerProtocols(Scene):
         self.assert_has(self.query(f"account bob {node}", "testnet"), balance=self.bob["balance"] + GIFT)
         actions = [{"operation": 0, "kind": "unrecognized"}]
         self.assert_has(self.query(f"tx {self.gift} {node}", "testnet"), status="committed", actions=actions)
-        (listed,) = self.query(f"history account bob {node}", "testnet")["transactions"]
+        (listed,) = self.query(f"history bob {node}", "testnet")["transactions"]
         self.assert_has(listed, id=self.gift, actions=actions)
         self.assertIn("unrecognized", text_of(self.program, f"query tx {self.gift} {node}"))
         self.assert_has(self.program(f"query statement bob {node}"), complete=True)
         self.program(f"verify chain {node}")
-        self.assert_has(self.program(f"tx transfer dave alice --all --yes {node}"), status="committed")
+        self.assert_has(self.program(f"tx transfer dave alice all --yes {node}"), status="committed")
 
     def test_python_verifies_and_sends(self):
         client = self.client(self.compatible)
