@@ -144,7 +144,7 @@ test('older transactions are added to a history, as far as it goes', async (t) =
   await rows.nth(129).waitFor();
   await older.waitFor({ state: 'detached' });
   assert.equal(await rows.count(), 130);
-  await page.getByRole('link', { name: 'as reported by a node' }).click();
+  await page.getByRole('link', { name: 'as reported by a node' }).last().click();
   await shows(page, 'This page trusts', 'h1');
   await page.goBack();
   await rows.nth(129).waitFor();
