@@ -63,6 +63,9 @@ def install(crates, prefix):
     config += ["[build]", f'build-dir = "{TARGET}"', "incremental = false", "[patch.crates-io]"]
     config += [f'{name}.path = "{path}"' for name, path in crates.items() if name != "tintype"]
     source = crates["tintype"]
+    # Packaged files have a fixed, old date, so Cargo would reuse the binary of an earlier run.
+    for file in source.rglob("*"):
+        file.touch()
     (source / ".cargo").mkdir()
     (source / ".cargo/config.toml").write_text("\n".join(config))
     shutil.copy(ROOT / "Cargo.lock", source)
