@@ -1,6 +1,6 @@
 """A made-up chain of a protocol that does not exist yet.
 
-It stands before a testnet with one validator. From one height on, it gives each header another
+It is a proxy for a testnet with one validator. From one height on, it gives each header another
 version, and signs the header again with the validator's key. In these blocks, a transfer of `GIFT`
 becomes an operation that no client knows, with the same effect on the state.
 """
@@ -34,7 +34,7 @@ class FutureChain:
         self.version = version
         self.next_height = first_height
         self.lock = threading.Lock()
-        # The made-up bytes for real ones, in hex.
+        # Maps real bytes to the made-up bytes that replace them, both in hex.
         self.replacements: dict[str, str] = {}
         self.headers: dict[int, Header] = {}
         self.gifts: set[str] = set()
