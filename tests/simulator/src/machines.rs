@@ -15,7 +15,7 @@ use ledger::{
 use replica::Stopwatch;
 use std::{
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
     time::Duration,
@@ -56,10 +56,15 @@ struct WorkMeter {
     hardware: Hardware,
     memory: Option<StateMemory>,
     readings: AtomicU64,
+    /// The total when the machine became fast. Later work takes no time.
+    final_us: OnceLock<u64>,
 }
 
 impl WorkMeter {
     fn total_us(&self) -> u64 {
+        if let Some(final_us) = self.final_us.get() {
+            return *final_us;
+        }
         let reads = self
             .memory
             .as_ref()
@@ -91,6 +96,7 @@ impl Machine {
                 hardware,
                 memory,
                 readings,
+                final_us: OnceLock::new(),
             }),
             work_before_us: 0,
             busy_until_us: 0,
@@ -116,17 +122,20 @@ impl Machine {
         }
     }
 
+    /// Lets further work take no time, also on the stopwatch with which the replica throttles slow calls.
+    pub fn become_fast(&self) {
+        let total_us = self.meter.total_us();
+        self.meter.final_us.get_or_init(|| total_us);
+    }
+
     pub fn begin_step(&mut self) {
         self.work_before_us = self.meter.total_us();
     }
 }
 
 impl Simulation {
-    /// Keeps a node busy for the work of its step. After the faults, all nodes are fast.
+    /// Keeps a node busy for the work of its step.
     pub(super) fn occupy(&mut self, node: usize) {
-        if self.have_faults_ended() {
-            return;
-        }
         let machine = &mut self.nodes[node].machine;
         let took_us = machine.meter.total_us() - machine.work_before_us;
         machine.busy_until_us = machine.busy_until_us.max(self.now_us) + took_us;

@@ -1,7 +1,7 @@
 //! Ends the faults of a world, and checks that the network recovers.
 //!
-//! Links, clocks and disks are good from then on, though delayed packets still arrive. Faulty
-//! validators go on or fall silent. Each height must then be decided within a bounded number of
+//! Links, clocks, disks and processors are good from then on, though delayed packets still arrive.
+//! Faulty validators go on or fall silent. Each height must then be decided within a bounded number of
 //! rounds, and soon every honest node must have caught up and vote, and every accepted transaction
 //! that can be in a block must be in one.
 
@@ -90,6 +90,7 @@ impl Simulation {
         for node in 0..self.nodes.len() {
             self.nodes[node].clock = Clock::TRUE;
             self.nodes[node].disk.crash_in = None;
+            self.nodes[node].machine.become_fast();
             if world.faulty_ones_quit && !self.is_honest(node) {
                 self.stop(node);
             }

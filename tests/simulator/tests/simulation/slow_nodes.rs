@@ -120,3 +120,13 @@ fn a_transaction_that_takes_far_longer_than_the_timeout_costs_one_turn_of_each_v
     let report = commit(world(4, hardware), NEWEST, 2, 3);
     assert!(report.failed_rounds <= 3 * 5, "{report:?}");
 }
+
+#[test]
+fn a_backlog_of_slow_calls_drains_once_the_nodes_are_fast() {
+    let world = World::of_seed(6215);
+    assert!(world.programs && world.slow_nodes == world.nodes);
+    assert_eq!(world.slow_hardware.transaction_us, 300_000);
+    let simulation = Simulation::new(world).unwrap();
+    let report = simulation.run_until_recovered().unwrap();
+    assert!(report.accepted > 100, "{report:?}");
+}
