@@ -282,8 +282,9 @@ impl OpenNode {
         else {
             return Ok(None);
         };
+        let context = self.services.first_block_context();
         tokio::select! {
-            done = first_block::certify(&self.services, past, &file) => Ok(done?.then_some(ExitReason::StartOver)),
+            done = first_block::certify(&context, past, &file) => Ok(done?.then_some(ExitReason::StartOver)),
             _ = stopping.wait_for(|stop| *stop) => Ok(Some(ExitReason::Stopped)),
         }
     }

@@ -4,10 +4,11 @@
 //! with this node's key, or its signer does so here. Nodes ask each other for the block, and collect signatures until they have a
 //! quorum. Then the restored state becomes an ordinary snapshot.
 
+use super::parts::FirstBlockContext;
 use crate::{
     past::{Past, first_state},
     replica::remote::{RemoteSigner, Signable},
-    runtime::{NodeError, services::Services},
+    runtime::NodeError,
     tasks,
 };
 use futures_util::future::join_all;
@@ -18,7 +19,7 @@ use ledger::{
     units::Power,
 };
 use p2p::{Request, Response};
-use std::{path::Path, time::Duration};
+use std::{path::Path, sync::Arc, time::Duration};
 use tokio::time::{sleep, timeout};
 
 const ASK_EVERY: Duration = Duration::from_millis(200);
@@ -29,7 +30,7 @@ const FAILED: &str = "cannot use the restored state; run `tintype restore` again
 /// Waits for a quorum, and writes the first snapshot. Returns false if the chain has gone on, and no
 /// peer has its first block: then this node joins like a new one.
 pub async fn certify(
-    services: &Services,
+    context: &FirstBlockContext<'_>,
     past: &Past,
     state_file: &Path,
 ) -> Result<bool, NodeError> {
@@ -37,8 +38,8 @@ pub async fn certify(
     let height = first.header.height;
     let mut logged = String::new();
     loop {
-        let has_gone_on = services.chain.highest_certified() > height;
-        if let Some(own) = ask_signer(services, &first).await {
+        let has_gone_on = context.chain.highest_certified() > height;
+        if let Some(own) = ask_signer(context, &first).await {
             add_signatures(&mut first, &own);
             past.set_first_block(&first)
                 .map_err(NodeError::os(FAILED))?;
@@ -46,10 +47,10 @@ pub async fn certify(
         let ask = |peer| {
             timeout(
                 ANSWER_TIMEOUT,
-                services.network.request(peer, Request::Light { height }),
+                context.network.request(peer, Request::Light { height }),
             )
         };
-        for answer in join_all(services.network.peers().iter().map(|info| ask(info.peer))).await {
+        for answer in join_all(context.network.peers().iter().map(|info| ask(info.peer))).await {
             if let Ok(Ok(Response::Light(Some(bytes)))) = answer
                 && let Ok(theirs) = LightBlock::decode(&bytes.0)
                 && add_signatures(&mut first, &theirs)
@@ -59,8 +60,8 @@ pub async fn certify(
                     .map_err(NodeError::os(FAILED))?;
             }
         }
-        let lacking = lacking(services, &first);
-        services.diagnostics.set_no_snapshot(lacking.as_deref());
+        let lacking = lacking(context, &first);
+        context.diagnostics.set_no_snapshot(lacking.as_deref());
         match lacking {
             None => break,
             Some(_) if has_gone_on => return Ok(false),
@@ -73,7 +74,7 @@ pub async fn certify(
         sleep(ASK_EVERY).await;
     }
     let state = first_state::read(state_file, &first.header).map_err(NodeError::os(FAILED))?;
-    let written = services.snapshots.take_now(state, first.certified()).await;
+    let written = context.snapshots.take_now(state, first.certified()).await;
     written.map_err(|error| NodeError::Sync(error.to_string()))?;
     remove_file(state_file)?;
     tracing::info!(%height, "a quorum has signed the first block of the restored chain");
@@ -81,9 +82,9 @@ pub async fn certify(
 }
 
 /// The block with the signature of this node's signer, if it has one and the block lacks that.
-async fn ask_signer(services: &Services, first: &LightBlock) -> Option<LightBlock> {
-    let signer = services.signer.clone()?;
-    let validator = services.id.public_key.address();
+async fn ask_signer(context: &FirstBlockContext<'_>, first: &LightBlock) -> Option<LightBlock> {
+    let signer = Arc::clone(context.signer?);
+    let validator = context.id.public_key.address();
     let mut signatures = first.certificate.signatures.iter();
     (!signatures.any(|signed| signed.validator == validator)).then_some(())?;
     let vote = first.certificate.vote(validator);
@@ -123,15 +124,15 @@ fn add_signatures(own: &mut LightBlock, theirs: &LightBlock) -> bool {
 }
 
 /// Names the validators that have not signed. `None` if a quorum has.
-fn lacking(services: &Services, first: &LightBlock) -> Option<String> {
+fn lacking(context: &FirstBlockContext<'_>, first: &LightBlock) -> Option<String> {
     let signatures = &first.certificate.signatures;
-    let (signed, absent): (Vec<_>, Vec<_>) = services.id.genesis.validators.iter().partition(|v| {
+    let (signed, absent): (Vec<_>, Vec<_>) = context.id.genesis.validators.iter().partition(|v| {
         signatures
             .iter()
             .any(|s| s.validator == v.public_key.address())
     });
     let names: Vec<&str> = absent.iter().map(|v| v.name.as_str()).collect();
     (!first.validators.is_quorum(Power(signed.iter().map(|v| v.power.0).sum()))).then(|| {
-        format!("the restored chain begins when a quorum is up, and still lacks {}; all must have the chain id {}", names.join(", "), services.id.chain_id)
+        format!("the restored chain begins when a quorum is up, and still lacks {}; all must have the chain id {}", names.join(", "), context.id.chain_id)
     })
 }

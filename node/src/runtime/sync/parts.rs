@@ -9,7 +9,9 @@ use crate::runtime::{
     },
     snapshots::SnapshotService,
 };
+use crate::signer::SignerLink;
 use p2p::Network;
+use std::sync::Arc;
 
 /// For the facts of the state machines, and the search for validators to trust.
 pub struct TrustContext<'a> {
@@ -44,7 +46,28 @@ pub struct BackfillContext<'a> {
     pub network: &'a Network,
 }
 
+/// For the certificate of a restored chain's first block.
+pub struct FirstBlockContext<'a> {
+    pub id: &'a Identity,
+    pub chain: &'a ChainView,
+    pub diagnostics: &'a Diagnostics,
+    pub network: &'a Network,
+    pub signer: Option<&'a Arc<SignerLink>>,
+    pub snapshots: &'a SnapshotService,
+}
+
 impl Services {
+    pub fn first_block_context(&self) -> FirstBlockContext<'_> {
+        FirstBlockContext {
+            id: &self.id,
+            chain: &self.chain,
+            diagnostics: &self.diagnostics,
+            network: &self.network,
+            signer: self.signer.as_ref(),
+            snapshots: &self.snapshots,
+        }
+    }
+
     pub(super) fn trust_context(&self) -> TrustContext<'_> {
         TrustContext {
             id: &self.id,
