@@ -111,7 +111,7 @@ script FILE *ARGS: python-packages
     cargo build --release --locked
     TINTYPE="${TINTYPE:-target/release/tintype}" target/python/bin/python tests/{{FILE}} {{ARGS}}
 
-# Record the fixtures of a release with its own program.
+# Record the fixtures of a release with its own binary.
 record-release COMMIT *ARGS: python-packages
     target/python/bin/python tests/releases/record.py {{COMMIT}} {{ARGS}}
 

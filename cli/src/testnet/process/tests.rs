@@ -1,6 +1,7 @@
 //! Tests which process gets a signal, and how the end of a log is reported.
 
 use super::*;
+#[cfg(target_os = "linux")]
 use node::config::RunInfo;
 
 #[test]

@@ -47,7 +47,7 @@ const DROP_REASONS: [(DropReason, &str); 12] = [
 ];
 
 pub struct Instruments {
-    /// The version of the program, such as `0.1.0+1807688`.
+    /// The version of the binary, such as `0.1.0+1807688`.
     pub version: String,
     /// The time between the headers of two blocks.
     pub block_interval: Histogram,
