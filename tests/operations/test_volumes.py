@@ -135,7 +135,27 @@ def fill_the_scratch_volume(program: Program) -> None:
     assert program("verify ledger node0")["ok"]
 
 
+def copy_an_old_id_onto_a_volume(program):
+    """The folder was on a volume before, so the outdated log below the mount point has an id."""
+    program.start_testnet("--validators 1")
+    program("testnet down")
+    wal = program.folder / "testnet/node0/wal"
+    (wal / "volume-id").write_text("0123456789abcdef")
+    volume = shutil.copytree(wal, program.folder / "volume")
+    subprocess.run(["mount", "--bind", volume, wal], check=True)
+    program.cleanup.callback(unmount, wal)
+    for _ in range(2):
+        program("testnet start node0")
+        program("tx transfer alice bob 5")
+        program("testnet down")
+    unmount(wal)
+    error = program("testnet start node0", 1)["error"]
+    assert "it was on a volume of its own" in error["message"], error
+
+
 def scenario() -> None:
+    with sandbox(binary()) as program:
+        copy_an_old_id_onto_a_volume(program)
     with sandbox(binary()) as program:
         program.start_testnet("--validators 1")
         try:

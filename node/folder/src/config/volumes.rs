@@ -51,13 +51,18 @@ impl NodeDir {
     /// If a volume is missing or cannot be written.
     pub fn claim_volumes(&self) -> Result<(), StoreError> {
         self.check_volumes()?;
+        let known = self.known_volumes()?;
         let mut ids = VolumeIds::new();
         let folders = self.guarded_folders().into_iter();
         for (name, folder) in folders.filter(|(_, folder)| volume::is_mounted(folder)) {
-            let id = id_of(&folder).map_or_else(|| write_id(&folder), Ok)?;
+            // An id that is not listed may be a copy of one below the mount point.
+            let id = match id_of(&folder) {
+                Some(id) if known.get(name) == Some(&id) => id,
+                _ => write_id(&folder)?,
+            };
             ids.insert(name.into(), id);
         }
-        if ids == self.known_volumes()? {
+        if ids == known {
             return Ok(());
         }
         let text = serde_json::json!(ids).to_string();
