@@ -102,6 +102,23 @@ class OutsideNodes(unittest.TestCase):
             program("tx transfer alice bob 7")
             self.assertNotIn("write-ahead log is missing", (program.folder / "testnet/later/node.log").read_text())
 
+    def test_no_node_keeps_trusting_an_abandoned_block(self):
+        def add_trusting_node(name):
+            height = program("snapshot take")["height"]
+            block_hash = program(f"query block {height} --node node0")["hash"]
+            program(f"testnet add {name} --trust {height}:{block_hash}")
+            return block_hash
+
+        with sandbox(binary()) as program:
+            program.start_testnet("--validators 1")
+            kept = add_trusting_node("earlier")
+            program("testnet save before")
+            abandoned = add_trusting_node("later")
+            program("testnet load before")
+            self.assertIn(kept, (program.folder / "testnet/earlier/tintype.toml").read_text())
+            self.assertNotIn(abandoned, (program.folder / "testnet/later/tintype.toml").read_text())
+            program.reach("testnet/later", program("tx transfer alice bob 7")["height"])
+
     def test_save_and_load_work_without_a_quorum(self) -> None:
         with sandbox(binary()) as program:
             program.start_testnet("--validators 2")

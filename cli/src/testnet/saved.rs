@@ -15,6 +15,7 @@ use crate::failure::{Failure, Result};
 use ledger::{
     block::{CommittedBlock, Header},
     hash::{ChainId, StateRoot},
+    light::Checkpoint,
     store::{
         LogReader, StoreError, Wal,
         disk::{names, write_atomic},
@@ -234,7 +235,32 @@ pub fn replace(testnet: &Testnet, members: &[Member]) -> Result {
             Wal::create_never_signed(&member.dir.wal())?;
         }
     }
-    remove(&copies)
+    remove(&copies)?;
+    forget_abandoned_checkpoints(members)
+}
+
+/// Removes each `sync.trust` whose block no node has. Its node would wait for that block, or reject the loaded chain.
+fn forget_abandoned_checkpoints(members: &[Member]) -> Result {
+    for member in members {
+        // A node with a broken configuration reports that when it starts.
+        if let Ok(mut config) = member.dir.config()
+            && let Some(checkpoint) = config.sync.trust
+            && !members
+                .iter()
+                .any(|other| has_block(&other.dir, checkpoint))
+        {
+            config.sync.trust = None;
+            member.dir.write_config(&config)?;
+        }
+    }
+    Ok(())
+}
+
+fn has_block(dir: &NodeDir, checkpoint: Checkpoint) -> bool {
+    let Ok((log, _)) = LogReader::open(&dir.ledger()) else {
+        return false;
+    };
+    header_at(&log, checkpoint.height).is_some_and(|header| header.hash() == checkpoint.hash)
 }
 
 /// The saved copy with this name.
@@ -275,7 +301,11 @@ fn read(folder: &Path) -> Option<SavedTestnet> {
 /// The header of the last block in the log of a stopped node.
 pub fn last_block(dir: &NodeDir) -> Option<Header> {
     let (log, _) = LogReader::open(&dir.ledger()).ok()?;
-    let record = log.read(log.last()?).ok()??;
+    header_at(&log, log.last()?)
+}
+
+fn header_at(log: &LogReader, height: Height) -> Option<Header> {
+    let record = log.read(height).ok()??;
     CommittedBlock::logged_header(&record.payload).ok()
 }
 
