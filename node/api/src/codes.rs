@@ -29,6 +29,8 @@ const fn code(status: StatusCode, code: &'static str, help: &'static str) -> Err
 /// The advice for a transaction that a node had accepted, and that this one does not have.
 pub(super) const UNDECIDED: &str = "send this same transaction again when the reason has passed, or cancel it by using its nonce for another one; with a new nonce, both may be executed";
 
+const NONCE_USED: &str = "check whether the transaction that used this nonce already did the same; if not, sign this one again with the account's `next_nonce`";
+
 /// The code for a transaction that the node did not accept.
 pub(super) fn refusal(refusal: &Refusal) -> ErrorCode {
     match refusal {
@@ -38,13 +40,9 @@ pub(super) fn refusal(refusal: &Refusal) -> ErrorCode {
         Refusal::NonceTaken { .. } => code(
             StatusCode::CONFLICT,
             "nonce_taken",
-            "wait for that transaction, or sign this one again with the account's `next_nonce`",
+            "wait for that transaction; sign this one again with the account's `next_nonce` only if you want both to be executed",
         ),
-        Refusal::NonceUsed { .. } => code(
-            StatusCode::CONFLICT,
-            "stale_nonce",
-            "sign the transaction again with the account's `next_nonce`",
-        ),
+        Refusal::NonceUsed { .. } => code(StatusCode::CONFLICT, "stale_nonce", NONCE_USED),
         Refusal::NonceUsedElsewhere { .. } => code(
             StatusCode::NOT_FOUND,
             "not_found",
@@ -127,11 +125,7 @@ fn inadmissible(reason: &Inadmissible) -> ErrorCode {
             "unknown_account",
             "transfer something to the account first: this creates it",
         ),
-        Inadmissible::StaleNonce { .. } => code(
-            StatusCode::CONFLICT,
-            "stale_nonce",
-            "sign the transaction again with the account's `next_nonce`",
-        ),
+        Inadmissible::StaleNonce { .. } => code(StatusCode::CONFLICT, "stale_nonce", NONCE_USED),
         Inadmissible::FutureNonce { .. } => code(
             StatusCode::CONFLICT,
             "future_nonce",

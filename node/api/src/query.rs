@@ -164,7 +164,7 @@ pub(super) fn record(node: &dyn NodeView, call: &Call) -> ApiResult<types::Recor
     let name = (space, call.record_key()?);
     let readable = String::from_utf8_lossy(&name.1);
     let what = || format!("record {:?} in space {:?}", shortened(&readable), name.0);
-    let help = "check the space and the key; the key must be percent-encoded in the path";
+    let help = "check the space and the key; in a URL, the key must be percent-encoded";
     let (record, _, state_proof) = existing::<entries::Record>(node, at, &name, &what, help)?;
     let (space, key) = name;
     Ok(Json(types::Record {

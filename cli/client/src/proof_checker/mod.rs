@@ -374,7 +374,7 @@ impl<'a> ProofChecker<'a> {
                 Ok(set) if set.hash() == header.validators => set,
                 _ => {
                     return unproven(format!(
-                        "the node does not return the validators of height {height}"
+                        "the validators of height {height} are not known, and no node has returned them"
                     ));
                 }
             }

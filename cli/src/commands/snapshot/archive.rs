@@ -105,7 +105,7 @@ pub fn import(
         file.map_or(imported?, |file| file.len()),
     );
     let verified = format!(
-        "yes; the node in {} will start from it",
+        "yes; the node in {} will start from it, unless it has a newer snapshot",
         dir.path().display()
     );
     context.out.result(&report, || report.text(&verified));
