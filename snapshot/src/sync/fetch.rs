@@ -311,7 +311,8 @@ impl<P: Clone + Ord> Joiner<P> {
         slow.sort();
         for (_, asked, is_arriving) in slow {
             let ObjectId::Chunk(id) = asked else { continue };
-            let Some((_, chunk)) = fetch.chunk(&id) else {
+            // A slow request stays open after another peer has sent its chunk.
+            let Some((_, chunk)) = fetch.missing_chunk(&id) else {
                 continue;
             };
             let asked_once = self

@@ -206,3 +206,21 @@ fn a_chunk_that_is_arriving_is_not_requested_again() {
     assert_eq!(first_repeat_ms(false), 12_000);
     assert!(first_repeat_ms(true) > 45_000);
 }
+
+#[test]
+fn a_chunk_that_a_second_peer_has_sent_is_not_requested_again() {
+    let tree = tree(400, 1);
+    let snapshot = manifest(&tree, 5);
+    let mut joiner = joiner();
+    let unanswered = wanted_chunks(&fetch(&mut joiner, 1, &snapshot));
+    let mut open = wanted_chunks(&offer(&mut joiner, 2_100, 2, &[(5, snapshot.id())]));
+    while !open.is_empty() {
+        open = send_all(&mut joiner, &open, &tree, 2_200);
+    }
+    let repeated = wanted_chunks(&joiner.handle(3_100, Input::Tick));
+    assert_eq!(repeated.len(), unanswered.len());
+
+    assert_eq!(send_all(&mut joiner, &repeated[..1], &tree, 3_200).len(), 0);
+    assert_eq!(send_all(&mut joiner, &repeated[1..], &tree, 3_300).len(), 0);
+    assert!(joiner.is_finished());
+}

@@ -143,6 +143,10 @@ impl Simulation {
             Output::AskManifest { peer, id } => {
                 self.request(node, peer, Fetch::Object(SyncObject::Manifest(id)))
             }
+            Output::AskChunk { chunk, .. } if store.fetched.contains_key(&chunk.id()) => {
+                let what = format!("it requests chunk {}, which it has", chunk.id());
+                return Err(self.unexpected(node, what));
+            }
             Output::AskChunk { peer, chunk } => {
                 self.request(node, peer, Fetch::Object(SyncObject::Chunk(chunk.into())))
             }
