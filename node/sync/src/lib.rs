@@ -15,6 +15,8 @@
 pub mod backfill;
 pub mod download;
 mod facts;
+#[cfg(test)]
+mod fixtures;
 pub mod heads;
 pub mod planner;
 mod rules;

@@ -1,50 +1,22 @@
 //! Checks when a running node gives up blocks for a snapshot. The simulator covers the rest.
 
 use super::*;
-use crate::heads::PeerStatus;
+use crate::{
+    fixtures::{facts, peer, public_key},
+    heads::PeerStatus,
+};
 use ledger::{
-    test_chain::{genesis, key, keys},
+    test_chain::{genesis, keys},
     units::TimestampMs,
 };
-use snapshot::sync::Offer;
-
-/// A peer whose last block has a snapshot. The keys 1 to 4 are validators.
-fn peer(key: u8, earliest_block: u64, height: u64) -> (u8, PeerStatus) {
-    let height = Height(height);
-    let snapshots = vec![Offer {
-        height,
-        manifest: Default::default(),
-    }];
-    (
-        key,
-        PeerStatus {
-            height,
-            earliest_block: Height(earliest_block),
-            snapshots,
-        },
-    )
-}
 
 /// The seconds of the first minute at which validator 1, stuck at the genesis, tries a snapshot.
 fn attempts(mode: SyncMode, peers: &[(u8, PeerStatus)], withholding: &[u8]) -> Vec<u64> {
     let genesis = genesis("planned", &keys(1, 4), Vec::new());
-    let public_key = |seed: &u8| key(*seed).public_key();
+    let validators = genesis.validator_set().unwrap();
     let facts = SyncFacts {
-        chain: genesis.chain_id(),
-        genesis: &genesis,
-        genesis_validators: &genesis.validator_set().unwrap(),
-        own_key: public_key(&1),
-        tip: None,
-        highest_certified: Height::GENESIS,
-        why_not_voting: None,
-        snapshot_chunks: None,
-        has_partial_snapshot: false,
-        connected: peers
-            .iter()
-            .map(|(seed, _)| (*seed, public_key(seed)))
-            .collect(),
-        peers: peers.iter().cloned().collect(),
-        withholding: withholding.iter().map(public_key).collect(),
+        withholding: withholding.iter().copied().map(public_key).collect(),
+        ..facts(&genesis, &validators, peers)
     };
     let settings = SyncSettings {
         mode,

@@ -10,6 +10,7 @@ use std::{cell::Cell, collections::BTreeMap};
 const HEADERS_MAX: usize = 256;
 
 pub struct HeaderFollower {
+    goal: Height,
     wanted: Height,
     target: Option<LightBlock>,
     /// By the height that was asked for. A peer that has pruned it sends the next header that it has.
@@ -32,10 +33,16 @@ pub enum FollowStep {
 impl HeaderFollower {
     pub const fn towards(height: Height) -> Self {
         Self {
+            goal: height,
             wanted: height,
             target: None,
             answers: BTreeMap::new(),
         }
+    }
+
+    /// The height that the peer was asked to prove.
+    pub(super) const fn goal(&self) -> Height {
+        self.goal
     }
 
     /// The height of the header that is needed next.

@@ -75,6 +75,9 @@ impl<P: Copy + Ord> HeaderSearch<P> {
                 return outputs.push(TrustOutput::Ask { peer, height });
             }
             Some(FollowStep::Proven(proven)) => {
+                // Only a newer header can change the result. Other peers may never answer.
+                let reached = proven.block.header.height;
+                self.followers.retain(|_, other| other.goal() > reached);
                 let both = self.newest.take().into_iter().chain([proven]);
                 self.newest = both.max_by_key(|proven| proven.block.header.height);
             }

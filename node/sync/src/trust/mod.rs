@@ -239,16 +239,4 @@ impl<P: Copy + Ord> TrustSearch<P> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn validators_are_trusted_for_two_weeks() {
-        let day_ms = 24 * 3600 * 1000;
-        let now = TimestampMs(1_000 * day_ms);
-        let expired = |days: u64| has_expired(TimestampMs(now.0 - days * day_ms), now);
-        assert!(!expired(0) && !expired(14) && expired(15));
-        let ahead = TimestampMs(now.0 + day_ms);
-        assert!(!has_expired(ahead, now), "a clock that is behind");
-    }
-}
+mod tests;
