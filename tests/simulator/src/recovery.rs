@@ -1,12 +1,13 @@
 //! Ends the faults of a world, and checks that the network recovers.
 //!
 //! Links, clocks, disks and processors are good from then on, though delayed packets still arrive.
-//! Faulty validators go on or fall silent. Each height must then be decided within a bounded number of
-//! rounds, and soon every honest node must have caught up and vote, and every accepted transaction
-//! that can be in a block must be in one.
+//! Faulty validators continue or fall silent. Soon every honest node must have caught up and vote,
+//! and every accepted transaction that can be in a block must be in one. Once a quorum of honest
+//! validators works on a height, it must be decided within a bounded number of rounds.
 
 use super::{Event, RunSummary, Simulation, Violation, World, clocks::Clock};
-use ledger::units::{Height, Round};
+use ledger::units::{Height, Power, Round};
+use replica::Replica;
 use std::collections::BTreeMap;
 
 /// Rounds that a height may take beyond one turn of each validator. It may need a whole turn,
@@ -37,6 +38,9 @@ pub(super) struct Progress {
 #[derive(Debug)]
 struct FaultsEnded {
     height: Height,
+    /// When the faults ended, or an operator last restarted a node.
+    at_us: u64,
+    /// The round from which the bound of each height is counted.
     rounds: BTreeMap<Height, Round>,
     /// When the first block after the faults was committed.
     resumed_at_us: Option<u64>,
@@ -98,9 +102,17 @@ impl Simulation {
         self.progress.at_us = self.now_us;
         self.progress.ended = Some(FaultsEnded {
             height: self.height(),
+            at_us: self.now_us,
             rounds: self.progress.rounds.clone(),
             resumed_at_us: None,
         });
+    }
+
+    /// Restarts the time to settle, because a node's sync starts over with its process.
+    pub(super) const fn record_restart_by_operator(&mut self) {
+        if let Some(ended) = &mut self.progress.ended {
+            ended.at_us = self.now_us;
+        }
     }
 
     /// Whether a faulty validator has fallen silent for ever.
@@ -116,9 +128,14 @@ impl Simulation {
         }
         progress.rounds.insert(height, round);
         progress.at_us = self.now_us;
-        let Some(ended) = &progress.ended else {
+        let has_honest_quorum = self.has_honest_quorum(height);
+        let Some(ended) = &mut self.progress.ended else {
             return Ok(());
         };
+        // A faulty validator can delay an honest one's sync, and make every round fail meanwhile.
+        if !has_honest_quorum && self.now_us <= ended.at_us + SETTLE_US_MAX {
+            ended.rounds.insert(height, round);
+        }
         let first = ended.rounds.get(&height).copied().unwrap_or_default();
         let rounds = u64::from(round.0 - first.0) + 1;
         self.report.rounds_after_faults = self.report.rounds_after_faults.max(rounds);
@@ -127,6 +144,29 @@ impl Simulation {
         } else {
             Ok(())
         }
+    }
+
+    /// Whether a quorum of honest validators has begun this height, or an honest node has decided it.
+    fn has_honest_quorum(&self, height: Height) -> bool {
+        let has_begun = |replica: &&Replica| {
+            replica
+                .waiting_for()
+                .is_some_and(|waiting| waiting.height == height)
+        };
+        let mut power = Power(0);
+        for node in &self.nodes[self.honest()] {
+            if node.disk.height() >= height {
+                return true;
+            }
+            if let Some(replica) = node.replica.as_ref().filter(has_begun) {
+                let validators = replica.state().next_validators();
+                power.0 += validators.get(&node.address).map_or(0, |own| own.power.0);
+                if validators.is_quorum(power) {
+                    return true;
+                }
+            }
+        }
+        false
     }
 
     fn has_recovered(&mut self) -> Result<bool, Violation> {
@@ -139,8 +179,8 @@ impl Simulation {
         let mut is_overdue = false;
         if height > before {
             let resumed_at_us = *ended.resumed_at_us.get_or_insert(now_us);
-            is_overdue =
-                now_us > resumed_at_us + SETTLE_US_MAX && height > before.after(SETTLE_BLOCKS_MAX);
+            let deadline_us = resumed_at_us.max(ended.at_us) + SETTLE_US_MAX;
+            is_overdue = now_us > deadline_us && height > before.after(SETTLE_BLOCKS_MAX);
         }
         if now_us > self.progress.at_us + SILENCE_US_MAX {
             return Err(self.not_recovered("no round begins"));

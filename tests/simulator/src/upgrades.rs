@@ -85,6 +85,7 @@ impl Simulation {
         }
         self.nodes[node].protocol_max = NEWEST;
         self.report.programs_replaced += 1;
+        self.record_restart_by_operator();
         self.crash(node);
         Ok(())
     }

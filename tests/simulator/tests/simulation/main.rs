@@ -46,6 +46,30 @@ fn a_thousand_random_worlds_keep_every_promise() {
     }
 }
 
+/// Seeds that once failed. A change to the worlds or the messages may make them ordinary ones.
+#[test]
+fn rare_worlds_keep_every_promise() {
+    for (seed, situation) in [
+        (14_834, "a second peer sends a chunk before the first one"),
+        (
+            15_601,
+            "the quorum needs a validator that waits for a withheld block",
+        ),
+        (
+            18_765,
+            "the quorum needs a validator whose next block only a liar claims",
+        ),
+        (
+            34_652,
+            "an operator replaces the binary of a node that syncs",
+        ),
+    ] {
+        if let Err(failure) = run_seed(seed, None) {
+            panic!("{situation}: {failure}");
+        }
+    }
+}
+
 #[test]
 fn the_swarm_has_every_size_and_combines_its_faults() {
     let worlds: Vec<World> = (1..1_001).map(World::of_seed).collect();
