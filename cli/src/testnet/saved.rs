@@ -11,7 +11,10 @@
 //! Nodes outside the testnet keep the abandoned blocks. A [`LoadMark`] makes its nodes ignore them.
 
 use super::{Member, Testnet, copy::copy, remove};
-use crate::failure::{Failure, Result};
+use crate::{
+    failure::{Failure, Result},
+    output::Output,
+};
 use ledger::{
     block::{CommittedBlock, Header},
     hash::{ChainId, StateRoot},
@@ -235,12 +238,11 @@ pub fn replace(testnet: &Testnet, members: &[Member]) -> Result {
             Wal::create_never_signed(&member.dir.wal())?;
         }
     }
-    remove(&copies)?;
-    forget_abandoned_checkpoints(members)
+    remove(&copies)
 }
 
 /// Removes each `sync.trust` whose block no node has. Its node would wait for that block, or reject the loaded chain.
-fn forget_abandoned_checkpoints(members: &[Member]) -> Result {
+pub(crate) fn forget_abandoned_checkpoints(out: Output, members: &[Member]) -> Result {
     for member in members {
         // A node with a broken configuration reports that when it starts.
         if let Ok(mut config) = member.dir.config()
@@ -251,6 +253,10 @@ fn forget_abandoned_checkpoints(members: &[Member]) -> Result {
         {
             config.sync.trust = None;
             member.dir.write_config(&config)?;
+            out.note(&format!(
+                "removed sync.trust from {}: no node has block {checkpoint} after the load",
+                member.name
+            ));
         }
     }
     Ok(())

@@ -95,6 +95,7 @@ pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
         })
         .inspect_err(discard)?;
     report_if_interrupted(&args.name, "was loaded");
+    saved::forget_abandoned_checkpoints(context.out, &stopped.members)?;
     note_in_logs(&stopped.members, &saved);
     stopped.add_running(&saved.running);
     // A node that was added after the save is no member in the saved state.
