@@ -353,17 +353,14 @@ async fn fetch_bodies_from(fetcher: &Fetcher, peer: Peer, block: BlockHash, miss
     let mut after = None;
     loop {
         let ids = missing.next(after);
-        let Some(last_asked) = ids.last().copied() else {
+        if ids.is_empty() {
+            return;
+        }
+        let request = Request::Bodies { ids: ids.clone() };
+        let Some(Response::Bodies(bodies)) = fetcher.request(peer, block, request).await else {
             return;
         };
-        let answer = fetcher.request(peer, block, Request::Bodies { ids }).await;
-        let Some(Response::Bodies(bodies)) = answer else {
-            return;
-        };
-        let bytes: usize = bodies.iter().map(|b| b.0.len()).sum();
-        let last_sent = bodies
-            .last()
-            .map(|b| hash(Domain::TransactionId, &b.0).into());
+        after = last_answered(&ids, &bodies);
         let transactions = verify_bodies(fetcher.clone(), missing.filter_missing(bodies)).await;
         if !transactions.is_empty() {
             fetcher.pass_on(Input::Bodies {
@@ -371,17 +368,22 @@ async fn fetch_bodies_from(fetcher: &Fetcher, peer: Peer, block: BlockHash, miss
                 transactions,
             });
         }
-        // A full answer may lack some of the requested bodies. Any other answer has all that the peer has.
-        let answered = if bytes < BODIES_BYTES_MAX {
-            Some(last_asked)
-        } else {
-            last_sent
-        };
-        if answered <= after {
+        if after.is_none() {
             return;
         }
-        after = answered;
     }
+}
+
+/// The requested id after which the peer is asked for more. `None` if it should not be asked again.
+fn last_answered(requested: &[TxId], bodies: &[Payload]) -> Option<TxId> {
+    let bytes: usize = bodies.iter().map(|body| body.0.len()).sum();
+    // An answer that is not full contains all that the peer has.
+    if bytes < BODIES_BYTES_MAX {
+        return requested.last().copied();
+    }
+    // With any other id, a peer could make this node repeat its request endlessly.
+    let last_sent = hash(Domain::TransactionId, &bodies.last()?.0).into();
+    requested.contains(&last_sent).then_some(last_sent)
 }
 
 async fn verify_bodies(fetcher: Fetcher, bodies: Vec<Payload>) -> Vec<VerifiedTransaction> {

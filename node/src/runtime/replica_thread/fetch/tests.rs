@@ -59,6 +59,15 @@ fn other_peers_are_asked_in_random_order() {
     assert_ne!(order(), order());
 }
 
+#[test]
+fn a_full_answer_continues_only_after_a_requested_transaction() {
+    let bodies = [1, 2, 3].map(|byte| Payload(vec![byte; BODIES_BYTES_MAX]));
+    let requested = [0, 1].map(|index| TxId::from(hash(Domain::TransactionId, &bodies[index].0)));
+    assert_eq!(last_answered(&requested, &[]), Some(requested[1]));
+    assert_eq!(last_answered(&requested, &bodies[..1]), Some(requested[0]));
+    assert_eq!(last_answered(&requested, &bodies[2..]), None);
+}
+
 /// Starts a network with a peer that answers all requests with these bodies. `None` never answers.
 async fn start(seed: u8, peers: Vec<Multiaddr>, bodies: Option<Vec<Payload>>) -> Network {
     let mut config = p2p::Config::new(key(seed), CHAIN);
