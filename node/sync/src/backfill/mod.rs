@@ -282,6 +282,8 @@ impl<P: Copy + Ord + Hash> BackfillPlan<P> {
         if found < asked {
             // The answer ends too early to be checked against the block above. Ask for fewer blocks, so that all fit into one answer.
             self.blocks_per_request = found;
+            // The peer keeps its turn. Otherwise a liar could keep all requests small, unverified.
+            self.asked.remove(&block_request.peer);
             return Ok(());
         }
         let bytes: usize = blocks.iter().map(|block| block.as_ref().len()).sum();

@@ -130,6 +130,24 @@ fn short_answers_and_peers_that_have_pruned_are_sufficient() {
     assert_are(&chain, &written, 1..30);
 }
 
+#[test]
+fn a_peer_cannot_avoid_verification_by_short_answers() {
+    let chain = Chain::new(150);
+    let mut plan = plan(&chain, 150);
+    let peers = [peer_blocks(1, 1, 150), peer_blocks(2, 1, 150)];
+    let mut false_answers = 0;
+    while let BackfillStep::Request(request) = plan.next(Duration::ZERO, &peers) {
+        let mut blocks = answer(&chain, request, 1_000);
+        if request.peer == 2 {
+            blocks = vec![b"not a block".to_vec()];
+            false_answers += 1;
+        }
+        let _ = plan.record_answer(request, &blocks, Duration::ZERO);
+    }
+    assert_eq!(false_answers, 2);
+    assert_are(&chain, &plan.take_segment(), 1..150);
+}
+
 /// A wrong block is rejected, the blocks above it are kept, and another peer is asked for the rest.
 #[test]
 fn wrong_blocks_are_rejected() {
