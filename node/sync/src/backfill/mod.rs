@@ -282,7 +282,8 @@ impl<P: Copy + Ord + Hash> BackfillPlan<P> {
         if found < asked {
             // The answer ends too early to be checked against the block above. Ask for fewer blocks, so that all fit into one answer.
             self.blocks_per_request = found;
-            // The peer keeps its turn. Otherwise a liar could keep all requests small, unverified.
+            // Ask the same peer again. Otherwise a liar could keep all requests small with short
+            // answers, which are never verified.
             self.asked.remove(&block_request.peer);
             return Ok(());
         }

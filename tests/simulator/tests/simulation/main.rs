@@ -46,7 +46,7 @@ fn a_thousand_random_worlds_keep_every_promise() {
     }
 }
 
-/// Seeds that once failed. A change to the worlds or the messages may make them ordinary ones.
+/// A seed may no longer reach its situation after a change to the worlds or the messages.
 #[test]
 fn rare_worlds_keep_every_promise() {
     for (seed, situation) in [

@@ -381,7 +381,7 @@ fn last_answered(requested: &[TxId], bodies: &[Payload]) -> Option<TxId> {
     if bytes < BODIES_BYTES_MAX {
         return requested.last().copied();
     }
-    // With any other id, a peer could make this node repeat its request endlessly.
+    // Continuing after an id that was not requested could repeat the same request endlessly.
     let last_sent = hash(Domain::TransactionId, &bodies.last()?.0).into();
     requested.contains(&last_sent).then_some(last_sent)
 }
