@@ -8,7 +8,7 @@ import { hasCryptography } from '../../clients/javascript/src/hash.js';
 import { invalid } from '../../clients/javascript/src/error.js';
 import * as forms from '../../clients/javascript/src/identity.js';
 import { LightClient, trustBlock, trustGenesis } from '../../clients/javascript/src/light.js';
-import { open, parseJson, request } from '../../clients/javascript/src/http.js';
+import { request, stringifyExactly } from '../../clients/javascript/src/http.js';
 import { PageClient, withToken } from '../network/page-client.js';
 import { Names } from './names.js';
 
@@ -54,9 +54,7 @@ export class Chain {
    */
   static async open(nodes, named) {
     const reader = new PageClient(nodes);
-    // The client needs the text, because numbers in it can be larger than those of JavaScript.
-    const text = await reader.ask(async (node) => (await open(withToken(node), '/v1/genesis', { signal: AbortSignal.timeout(ANSWER_MAX_MS) })).text());
-    const genesis = parseJson(text);
+    const genesis = await reader.get('/v1/genesis');
     if (!hasCryptography()) {
       const { chain_id } = await reader.get('/v1/status');
       return new Chain(reader, named && named !== chain_id ? 'other' : 'unverified', chain_id, genesis, null);
@@ -65,7 +63,7 @@ export class Chain {
     const id = start.header.chain;
     const trust = named ? (named === id ? 'verified' : 'other') : remembered().includes(id) ? 'verified' : 'trusting';
     if (named && trust === 'verified') remember(id);
-    const chain = new Chain(new PageClient(nodes, { trust: text }), trust, id, genesis, new LightClient(start));
+    const chain = new Chain(new PageClient(nodes, { trust: stringifyExactly(genesis) }), trust, id, genesis, new LightClient(start));
     // The genesis has only the keys of the validators, and not their addresses.
     chain.names.add(start.validators.map((one) => ({ ...one, name: chain.names.ofKey(one.public_key) })));
     return chain;

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { alice, alterAnswers, bob, newestPicture, open, openAnew, shows, testnet, useTestnet } from './pages.js';
+import { alice, alterAnswers, bob, client, newestPicture, open, openAnew, shows, testnet, useTestnet } from './pages.js';
 
 useTestnet();
 
@@ -59,6 +59,9 @@ test('a search suggests names that contain the text, and finds nodes', async (t)
 test('while a page opens, it says no less than before, and shows no old block as the newest', async (t) => {
   await newestPicture();
   const page = await open(t, null, { isAlone: true });
+  // On a slow machine, even the newest block would age while the page opens.
+  const { height } = await client.get('/v1/status');
+  await page.clock.setFixedTime((await client.block(height)).time);
   // The node writes this into the page.
   await page.route(`${testnet.url}/`, async (route) => {
     const response = await route.fetch();
@@ -110,6 +113,16 @@ test('a search that is sent before the chain is known is answered later', async 
   await page.getByRole('searchbox').fill('bob');
   await page.keyboard.press('Enter');
   await shows(page, 'No node answers', 'h1');
+});
+
+test('a page opens although the genesis takes seconds to arrive', async (t) => {
+  const page = await open(t, null, { isAlone: true });
+  await page.route('**/v1/genesis', async (route) => {
+    await new Promise((resolve) => setTimeout(resolve, 3500));
+    await route.continue();
+  });
+  await openAnew(page, `chain=${testnet.chain}/account/${bob}`);
+  await shows(page, /bob.*✓ verified here/s);
 });
 
 test('a slow search does not replace the result of a newer one', async (t) => {
