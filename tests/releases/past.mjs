@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 import { json } from 'node:stream/consumers';
 import { Client } from '../../node/clients/javascript/src/index.js';
-import { startBrowser } from '../../node/explorer/tests/browser.js';
+import { startBrowser, WAIT_MAX_MS } from '../../node/explorer/tests/browser.js';
 
 const { url, genesis, old, ids } = await json(process.stdin);
 const client = new Client(url, { trust: genesis });
@@ -27,6 +27,7 @@ assert.deepEqual(approval.operations, [{ kind: 'approve_parameters', parameters:
 const browser = await startBrowser();
 try {
   const page = await browser.newPage();
+  page.setDefaultTimeout(WAIT_MAX_MS);
   const chain = await client.chain();
   const shows = async (path, text) => {
     await page.goto(`${url}/#chain=${chain}${path}`);

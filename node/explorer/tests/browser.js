@@ -5,9 +5,14 @@ import { createRequire } from 'node:module';
 import { delimiter, join } from 'node:path';
 
 const FOLDERS = (process.env.PATH ?? '').split(delimiter);
-const PROGRAMS = ['chromium', 'chromium-browser', 'google-chrome'].flatMap((name) => FOLDERS.map((folder) => join(folder, name)));
+/** The headless shell opens a page twice as fast, because it builds no browser window around it. */
+const NAMES = ['chromium-headless-shell', 'chromium', 'chromium-browser', 'google-chrome'];
+const PROGRAMS = NAMES.flatMap((name) => FOLDERS.map((folder) => join(folder, name)));
 /** Chromium looks up its maker's hosts at each start. With these flags it asks no resolver or proxy. */
 const FLAGS = ['--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1', '--no-proxy-server', '--disable-quic'];
+
+/** Ends a wait that hangs. Playwright's 30 s are too few for a page to open on an overloaded machine. */
+export const WAIT_MAX_MS = 120_000;
 
 /** If a tool is missing, the error says how to install it. @type {() => Promise<import('playwright-core').Browser>} */
 export async function startBrowser() {
@@ -18,6 +23,6 @@ export async function startBrowser() {
     throw new Error('playwright-core is not installed: run `npm install` in node/explorer', { cause });
   }
   const executablePath = process.env.CHROMIUM ?? PROGRAMS.find(existsSync);
-  if (!executablePath) throw new Error('there is no Chromium: run `apt-get install chromium`, or set CHROMIUM to its path');
+  if (!executablePath) throw new Error('there is no Chromium: run `apt-get install chromium-headless-shell`, or set CHROMIUM to its path');
   return playwright.chromium.launch({ executablePath, args: FLAGS });
 }

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before } from 'node:test';
 import { Client, Key } from '../../clients/javascript/src/index.js';
-import { startBrowser } from './browser.js';
+import { startBrowser, WAIT_MAX_MS } from './browser.js';
 import { startTestnet } from './testnet.js';
 
 const browser = await startBrowser();
@@ -39,6 +39,7 @@ export function useTestnet(...flags) {
  */
 export async function open(t, address, { isAlone = false } = {}) {
   const context = await browser.newContext({ reducedMotion: 'reduce' });
+  context.setDefaultTimeout(WAIT_MAX_MS);
   if (isAlone) await context.addInitScript(() => Reflect.deleteProperty(globalThis, 'SharedWorker'));
   const page = await context.newPage();
   t.after(async () => {
@@ -64,7 +65,14 @@ export async function openAnew(page, address) {
  * Waits until the page shows a text.
  * @type {(page: import('playwright-core').Page, text: string | RegExp, selector?: string) => Promise<void>}
  */
-export const shows = (page, text, selector = 'main') => page.locator(selector).filter({ hasText: text }).first().waitFor();
+export async function shows(page, text, selector = 'main') {
+  try {
+    await page.locator(selector).filter({ hasText: text }).first().waitFor();
+  } catch (cause) {
+    const shown = await page.locator('body').innerText();
+    throw new Error(`\`${selector}\` does not show ${text}. The page says:\n${shown}`, { cause });
+  }
+}
 
 /**
  * Changes the answers of all nodes, but not their genesis.
