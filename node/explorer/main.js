@@ -1,6 +1,7 @@
 // Starts the page, and follows its address.
 
 import { chainIn, nameChain, withChain } from './lib/routes.js';
+import { throttle } from './lib/throttle.js';
 import { watch } from './network/connection.js';
 import { reloadForNewRemotes } from './network/new-remotes.js';
 import { Page } from './page.js';
@@ -33,10 +34,13 @@ addEventListener('hashchange', async ({ oldURL }) => {
   if (isNew && !document.activeElement?.matches('input')) main.querySelector('h1')?.focus({ preventScroll: true });
 });
 
-await page.open();
-listenToTop();
-watch((summary) => {
+/** @param {Summary} summary */
+function draw(summary) {
   reloadForNewRemotes(summary);
   page.update(summary);
   drawTop(page.context);
-});
+}
+
+await page.open();
+listenToTop();
+watch(throttle(draw));

@@ -52,10 +52,13 @@ test('an open page says where the blocks begin while the node prunes', async (t)
   // The blocks after a kept snapshot stay, and a testnet keeps many.
   const config = join(testnet.dir, 'node0', 'tintype.toml');
   await testnet.run('testnet', 'kill', 'node0');
-  await writeFile(config, (await readFile(config, 'utf8')).replace(/^keep = \d+/m, 'keep = 1'));
+  const pruning = (await readFile(config, 'utf8')).replace(/^keep = \d+/m, 'keep = 1');
+  // With an empty block each second, the node could prune a payment before a slow browser shows it.
+  await writeFile(config, pruning.replace(/^idle_block_interval_ms = \d+/m, 'idle_block_interval_ms = 5000'));
   await testnet.run('testnet', 'start', 'node0');
-  const old = await alice.send({ kind: 'transfer', to: bob, amount: 4321 });
   const page = await open(t, `chain=${testnet.chain}/account/${bob}`);
+  await shows(page, 'bob', 'h1');
+  const old = await alice.send({ kind: 'transfer', to: bob, amount: 4321 });
   await shows(page, 'alice sent 4,321 to bob');
   while ((await client.get('/v1/status')).earliest_block <= old.height) await alice.send({ kind: 'transfer', to: 'cd'.repeat(32), amount: 1 });
   // The history already began after block 1 while it still had the payment.
@@ -82,8 +85,10 @@ test('a list of blocks begins later if the node has pruned since its last status
   await alterAnswers(page, (answer, { pathname }) => {
     if (pathname === '/v1/status') answer.earliest_block -= 2;
   });
-  // A block that is yet to come cannot be pruned before the page reads it.
-  const height = (await client.get('/v1/status')).height + 2;
+  // The page opens first, so that the block is not pruned meanwhile.
+  await page.goto(`${testnet.url}/#chain=${testnet.chain}`);
+  await shows(page, '✓', '#trust');
+  const { height } = await client.get('/v1/status');
   await page.goto(`${testnet.url}/#chain=${testnet.chain}/blocks/${height}`);
   await shows(page, ` to ${height}`, 'h1');
 });

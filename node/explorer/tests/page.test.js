@@ -125,6 +125,24 @@ test('a page opens although the genesis takes seconds to arrive', async (t) => {
   await shows(page, /bob.*✓ verified here/s);
 });
 
+test('a page finishes loading although it draws more slowly than news arrives', async (t) => {
+  const page = await open(t, null);
+  // The page calls this once for each summary that it draws.
+  await page.addInitScript(() => {
+    const original = matchMedia;
+    globalThis.slowDrawings = 0;
+    globalThis.matchMedia = (query) => {
+      const end = performance.now() + 1000;
+      while (performance.now() < end);
+      globalThis.slowDrawings++;
+      return original(query);
+    };
+  });
+  await openAnew(page, `chain=${testnet.chain}`);
+  await shows(page, '✓', '#trust');
+  assert.ok((await page.evaluate(() => globalThis.slowDrawings)) > 0);
+});
+
 test('a slow search does not replace the result of a newer one', async (t) => {
   const page = await open(t, `chain=${testnet.chain}`, { isAlone: true });
   await shows(page, 'verified', '#trust');
@@ -336,9 +354,11 @@ test('a node that joined faster than one can see is shown with its chunks', asyn
   const page = await open(t, null);
   // The new node allows the pages of other nodes, and not that of the tests' server.
   await page.goto(testnet.nodes[0].http);
-  await testnet.run('testnet', 'add', '--sync', 'snapshot');
-  await shows(page, 'node4 has joined');
-  await shows(page, /chunks?, each verified on arrival · from node/);
+  // The page shows this only for a while, which may be over when the command returns.
+  await Promise.all([
+    testnet.run('testnet', 'add', '--sync', 'snapshot'),
+    shows(page, /node4 has joined.*chunks?, each verified on arrival · from node/s),
+  ]);
 });
 
 test('a node with another state is seen at once, and what differs', async (t) => {

@@ -69,7 +69,7 @@ export async function shows(page, text, selector = 'main') {
   try {
     await page.locator(selector).filter({ hasText: text }).first().waitFor();
   } catch (cause) {
-    const shown = await page.locator('body').innerText();
+    const shown = await page.innerText('body', { timeout: 5000 }).catch(() => '(it does not respond)');
     throw new Error(`\`${selector}\` does not show ${text}. The page says:\n${shown}`, { cause });
   }
 }
