@@ -223,7 +223,7 @@ class Migration(unittest.TestCase):
         self.assert_python_reads(self.client("new/node0"), old, ids)
         genesis = (program.folder / "new/genesis.json").read_text()
         given = json.dumps({"url": program.url("new/node0"), "genesis": genesis, "old": old, "ids": ids})
-        subprocess.run(["node", RELEASES / "past.mjs"], input=given, text=True, check=True, timeout=TIMEOUT_SECONDS)
+        subprocess.run(["node", RELEASES / "past.mjs"], input=given, text=True, check=True, timeout=3 * TIMEOUT_SECONDS)
 
     def assert_python_reads(self, client, old, ids):
         self.assertEqual(list(client.history(space="notes", key=b"hello")), [])

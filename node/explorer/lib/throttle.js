@@ -1,10 +1,9 @@
 // Keeps a slow device from falling behind the watcher.
 //
-// If drawing a summary takes longer than the next one needs to arrive, they pile up in the browser's
-// queue, and clicks and loading modules wait behind them. Each summary is complete, so only the newest
-// one needs to be drawn.
+// If summaries arrive faster than the page draws them, they queue up and delay clicks and module
+// loading. Each summary is complete, so only the newest one needs to be drawn.
 
-/** The pause after a drawing, as a multiple of its duration. The browser still has to paint it. */
+/** The pause after each render, as a multiple of the render time. It lets the browser paint. */
 const PAUSE_FACTOR = 2;
 const PAUSE_MAX_MS = 2000;
 

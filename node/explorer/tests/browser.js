@@ -11,7 +11,7 @@ const PROGRAMS = NAMES.flatMap((name) => FOLDERS.map((folder) => join(folder, na
 /** Chromium looks up its maker's hosts at each start. With these flags it asks no resolver or proxy. */
 const FLAGS = ['--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1', '--no-proxy-server', '--disable-quic'];
 
-/** Ends a wait that hangs. Playwright's 30 s are too few for a page to open on an overloaded machine. */
+/** Ends a wait that hangs. Playwright's default of 30 s is too short on an overloaded machine. */
 export const WAIT_MAX_MS = 120_000;
 
 /** If a tool is missing, the error says how to install it. @type {() => Promise<import('playwright-core').Browser>} */

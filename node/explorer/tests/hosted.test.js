@@ -85,7 +85,7 @@ test('a list of blocks begins later if the node has pruned since its last status
   await alterAnswers(page, (answer, { pathname }) => {
     if (pathname === '/v1/status') answer.earliest_block -= 2;
   });
-  // The page opens first, so that the block is not pruned meanwhile.
+  // The page opens first, so that the block stays for eight of the slow blocks configured above.
   await page.goto(`${testnet.url}/#chain=${testnet.chain}`);
   await shows(page, '✓', '#trust');
   const { height } = await client.get('/v1/status');

@@ -96,7 +96,7 @@ test('while a page opens, it says no less than before, and shows no old block as
   await shows(page, /would survive.*proposed block/s);
   const shown = await page.evaluate(() => [.../** @type {any} */ (globalThis).shown].join('\n'));
   assert.match(shown, /The chain is running/);
-  assert.doesNotMatch(shown, /Connecting|is stalled|stopped|\d s ago|0 validators|does not exist yet|[0-9a-f]{8} proposed/);
+  assert.doesNotMatch(shown, /Connecting|is stalled|stopped|\d s ago|Block 1 ·|0 validators|does not exist yet|[0-9a-f]{8} proposed/);
 });
 
 test('a search that is sent before the chain is known is answered later', async (t) => {
