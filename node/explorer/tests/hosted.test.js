@@ -86,8 +86,8 @@ test('a list of blocks begins later if the node has pruned since its last status
     if (pathname === '/v1/status') answer.earliest_block -= 2;
   });
   // The page opens first, so that the block stays for eight of the slow blocks configured above.
-  await page.goto(`${testnet.url}/#chain=${testnet.chain}`);
-  await shows(page, '✓', '#trust');
+  await page.goto(`${testnet.url}/#chain=${testnet.chain}/account/${bob}`);
+  await shows(page, 'bob', 'h1');
   const { height } = await client.get('/v1/status');
   await page.goto(`${testnet.url}/#chain=${testnet.chain}/blocks/${height}`);
   await shows(page, ` to ${height}`, 'h1');
