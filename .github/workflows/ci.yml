@@ -9,6 +9,10 @@ on:
 permissions:
   contents: read
 
+env:
+  # A newer Clippy brings new lints. Change this version in all workflows together.
+  RUSTUP_TOOLCHAIN: 1.95.0
+
 jobs:
   gate:
     runs-on: ubuntu-24.04
@@ -16,6 +20,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
       # Some tests create network namespaces, which Ubuntu allows only for root.
       - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run
 
@@ -25,6 +30,7 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
       # The bash of macOS is too old for .ci/run.
       - run: brew install bash
       - run: .ci/run readme

@@ -10,8 +10,16 @@ on:
 permissions:
   contents: read
 
+env:
+  # A newer Clippy brings new lints. Change this version in all workflows together.
+  RUSTUP_TOOLCHAIN: 1.95.0
+
 jobs:
+  dependencies:
+    uses: ./.github/workflows/dependencies.yml
+
   archives:
+    needs: dependencies
     runs-on: ubuntu-24.04
     steps:
       - uses: actions/checkout@v5
@@ -19,6 +27,7 @@ jobs:
           # The long checks compare the API with that of earlier releases.
           fetch-depth: 0
           persist-credentials: false
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
       - run: sudo apt-get update && sudo apt-get install --yes just
       - run: just dist
       - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run long

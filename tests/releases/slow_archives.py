@@ -63,10 +63,16 @@ class Archives(unittest.TestCase):
         (self.folder / file.name).symlink_to(file.resolve())
         (block,) = re.findall(r"```sh install\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
         script = block + "command -v tintype\ntintype --version"
+        local = self.folder / ".local"
+        (local / "share").mkdir(0o700, parents=True)
+        (self.folder / "dotfiles").mkdir()
+        (local / "bin").symlink_to(self.folder / "dotfiles")
         env = os.environ | {"HOME": str(self.folder)}
         printed = subprocess.check_output(["bash", "-euc", script], cwd=self.folder, env=env, text=True)
         binary, version = printed.splitlines()
         self.assertTrue(Path(binary).is_relative_to(self.folder), binary)
+        self.assertTrue((local / "bin").is_symlink())
+        self.assertEqual((local / "share").stat().st_mode & 0o777, 0o700)
         paste(Path(binary), "bash", "README.md")
         self.assertEqual(version.split()[1], VERSION)
 

@@ -65,6 +65,7 @@ impl Bucket {
             usage(format!("cannot use {url}: {why}")).help(HELP)
         };
         // This fails only if another provider is installed, which works as well.
+        #[allow(deprecated, reason = "the alternative, aws-lc, slows every build")]
         let _ = rustls::crypto::ring::default_provider().install_default();
         let retry = RetryConfig {
             max_retries: RETRIES_MAX,

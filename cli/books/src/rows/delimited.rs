@@ -9,7 +9,7 @@ use std::io::{BufRead, Read};
 /// The header must be within so many bytes and lines.
 pub(super) const HEAD_BYTES: usize = 64 << 10;
 const TITLE_LINES_MAX: usize = 50;
-const DELIMITERS: [u8; 4] = [b',', b';', b'\t', b'|'];
+const DELIMITERS: [u8; 4] = *b",;\t|";
 
 pub(super) fn read(
     mut text: impl BufRead,

@@ -84,6 +84,7 @@ impl TlsConnector {
         let mut roots = SYSTEM_ROOTS.clone();
         let added = ca_file.iter().flat_map(CaFile::certificates);
         roots.add_parsable_certificates(added.map(CertificateDer::from));
+        #[allow(deprecated, reason = "the alternative, aws-lc, slows every build")]
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let chains = WebPkiServerVerifier::builder_with_provider(roots.into(), provider.clone())
             .build()

@@ -135,6 +135,7 @@ fn tls(roots_file: Option<&str>, name: &str) -> Result<MakeRustlsConnect> {
         }
     };
     roots.add_parsable_certificates(own.iter().flat_map(CaFile::certificates).map(Into::into));
+    #[allow(deprecated, reason = "the alternative, aws-lc, slows every build")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let tls = rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()

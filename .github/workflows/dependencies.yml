@@ -1,0 +1,28 @@
+# Runs `just deny` each day, because an advisory can appear without a commit.
+# Checked with actionlint. No forge has run this workflow yet.
+name: Dependencies
+
+on:
+  schedule:
+    - cron: "17 5 * * *"
+  workflow_call:
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+env:
+  # A newer Clippy brings new lints. Change this version in all workflows together.
+  RUSTUP_TOOLCHAIN: 1.95.0
+
+jobs:
+  deny:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: sudo apt-get update && sudo apt-get install --yes just
+      - run: cargo install --locked cargo-deny@0.19.0
+      - run: just deny
