@@ -209,9 +209,8 @@ fn behaviour(
     // This crate has its own address book. The cache of identify is not limited in the way that is needed.
     let identify = identify::Config::new(protocol_version(chain), keypair.public())
         .with_agent_version(config.software.to_agent())
-        .with_push_listen_addr_updates(true)
-        // Peers keep only a few addresses, so those of the interfaces could crowd these out.
-        .with_hide_listen_addrs(!config.advertise.is_empty() || !config.discovers)
+        // `task::advertising` chooses which addresses peers get.
+        .with_hide_listen_addrs(true)
         .with_cache_size(0);
     // Offering several names for a stream would cost a round trip. The frames are the same in all.
     let support = |version| match version {

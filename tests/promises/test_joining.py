@@ -8,6 +8,7 @@ import zlib
 from dataclasses import replace
 
 from harness.fixtures import set_clock
+from harness.hosts import network
 from harness.program import binary, eventually, request, sandbox
 
 import tintype
@@ -54,6 +55,21 @@ class Joining(unittest.TestCase):
             self.assertEqual(joined["root"], program(f"verify roots --height {joined['height']}")["root"])
         self.assertEqual(self.code(line, 1), "exists")
         self.assertEqual(self.code(f"{invited['invitation']} --name quito", 1), "exists")
+
+    def test_hosts_with_hundreds_of_addresses(self):
+        hosts = self.enterContext(network(["paris", "lima"]))
+        for host in hosts:
+            # The other host has no route to these.
+            lines = (f"address add 10.{host.number}.{n // 200}.{n % 200 + 1}/32 dev eth0" for n in range(400))
+            host.run(["ip", "-batch", "-"], stdin="\n".join(lines))
+        paris, lima = (host.program(binary()) for host in hosts)
+        paris("init --dir node --listen 0.0.0.0:26000")
+        paris("genesis node")
+        hosts[0].spawn([paris.binary, "node", "--dir", "node"])
+        paris("status --ready --wait 60 --dir node")
+        invited = paris("invite --dir node")
+        joined = lima(f"join {invited['invitation']} --dir node --name lima --listen 0.0.0.0:26000")
+        self.assertEqual(joined["chain_id"], invited["chain_id"])
 
     def test_a_line_outlasts_the_pruning_of_its_block_and_a_kill_loses_nothing(self):
         program, line = self.program, self.start("--entries 200000 --snapshot-interval 10 --keep-blocks 20")

@@ -76,11 +76,18 @@ impl InterfaceAddress {
     }
 
     /// Lower is better. A renamed bridge still has the first address of one of Docker's networks.
-    fn rank(&self) -> (bool, bool, bool) {
+    fn rank(&self) -> impl Ord + use<> {
         let is_gateway =
             matches!(self.ip, IpAddr::V4(ip) if matches!(ip.octets(), [172, 17..=31, 0, 1]));
         let is_secondary = !self.has_default_route;
-        (is_gateway && is_secondary, self.ip.is_ipv6(), is_secondary)
+        // Load balancers put the addresses of their services on these interfaces.
+        let is_virtual = matches!(self.interface.as_str(), "lo" | "kube-ipvs0");
+        (
+            is_virtual,
+            is_gateway && is_secondary,
+            self.ip.is_ipv6(),
+            is_secondary,
+        )
     }
 }
 
@@ -152,7 +159,11 @@ impl HostAddresses {
         let mut all: Vec<_> = listening.into_iter().filter_map(describe).collect();
         let widest = all.iter().map(|(own, _)| own.reached_by()).min();
         all.retain(|(own, _)| Some(own.reached_by()) == widest);
-        all.sort_by_key(|(own, _)| own.rank());
+        // The system lists an interface's primary address before its aliases.
+        all.sort_by_cached_key(|(own, _)| {
+            let position = self.0.iter().position(|listed| listed.ip == own.ip);
+            (own.rank(), position)
+        });
         all.into_iter().map(|(_, address)| address).collect()
     }
 

@@ -1,4 +1,4 @@
-//! Tells peers the configured public addresses of this node.
+//! Tells peers the configured public addresses of this node, or else some of its interfaces'.
 //!
 //! Peers look up no names that others give them. So this node resolves its own, again and again.
 
@@ -6,9 +6,12 @@ use super::{
     Task,
     attempts::{Resolved, Schedule},
 };
-use crate::{dns, peer::split_identity};
+use crate::{dns, host::HostAddresses, peer::split_identity};
 use libp2p::Multiaddr;
 use std::{collections::HashSet, io, time::Instant};
+
+/// Peers drop an identify message of over 4 KiB, which the addresses of a large host would exceed.
+const LISTEN_ADDRESSES_MAX: usize = 16;
 
 /// One address of `advertise`.
 pub(super) struct Advertised {
@@ -65,7 +68,22 @@ impl Task {
             }
         }
         let resolved = self.advertised.iter().flat_map(|own| &own.resolved);
-        let new: HashSet<_> = resolved.cloned().collect();
+        self.advertise(resolved.cloned().collect());
+    }
+
+    /// Peers keep only a few addresses, so those of the interfaces would crowd out configured ones.
+    pub(super) fn advertise_listeners(&mut self) {
+        if !self.advertised.is_empty() || !self.dialing.discovers {
+            return;
+        }
+        let mut listening: Vec<_> = self.swarm.listeners().cloned().collect();
+        if listening.len() > LISTEN_ADDRESSES_MAX {
+            listening = HostAddresses::read().best_first(listening);
+        }
+        self.advertise(listening.into_iter().take(LISTEN_ADDRESSES_MAX).collect());
+    }
+
+    fn advertise(&mut self, new: HashSet<Multiaddr>) {
         let old: HashSet<_> = self.swarm.external_addresses().cloned().collect();
         if new == old {
             return;

@@ -99,12 +99,13 @@ impl Task {
         Ok(())
     }
 
-    pub(super) fn update_listening(&self) {
+    pub(super) fn update_listening(&mut self) {
         let identity = Protocol::P2p(self.local);
         let addresses: HashSet<_> = self.swarm.listeners().cloned().collect();
         let with_identity = addresses.into_iter().map(|a| a.with(identity.clone()));
         let mut sorted: Vec<_> = with_identity.collect();
         sorted.sort();
         self.shared.set_listening(sorted);
+        self.advertise_listeners();
     }
 }
