@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline';
 import { Client, Key, TintypeError } from '../../node/clients/javascript/src/index.js';
 
 const [genesis, ...nodes] = process.argv.slice(2);
-const client = new Client(nodes, { trust: await readFile(genesis, 'utf8') });
+const client = new Client(nodes, genesis ? { trust: await readFile(genesis, 'utf8') } : {});
 const senders = new Map();
 
 // JSON.parse rounds long integers, and JSON.stringify refuses bigints. Both go through marked texts.
@@ -61,9 +61,9 @@ async function history(subject) {
   return all;
 }
 
-async function events({ start, until, after, seconds }) {
+async function events({ start, until, after, account, seconds }) {
   const blocks = [];
-  const options = { ...(after ? { after } : { from: start }), details: true, signal: AbortSignal.timeout(seconds * 1000) };
+  const options = { ...(after ? { after } : { from: start }), account, details: true, signal: AbortSignal.timeout(seconds * 1000) };
   try {
     for await (const event of client.events(options)) {
       if (event.event === 'block' && blocks.push(event) && event.height >= until) break;

@@ -9,7 +9,7 @@ from typing import Any
 
 import tintype
 
-client = tintype.Client(*sys.argv[2:], trust=tintype.Genesis.load(sys.argv[1]))
+client = tintype.Client(*sys.argv[2:], trust=tintype.Genesis.load(sys.argv[1]) if sys.argv[1] else None)
 
 
 @cache
@@ -34,9 +34,9 @@ def record(found: tintype.Record) -> Any:
     return asdict(found) | {"key_hex": found.key.hex(), "value_hex": found.value.hex()}
 
 
-def events(start: int, until: int, after: Any, blocks: list[Any]) -> None:
+def events(start: int, until: int, after: Any, account: str | None, blocks: list[Any]) -> None:
     place: Any = {"after": "{height}:{hash}:{time}".format(**after)} if after else {"start": start}
-    for event in client.events(details=True, **place):
+    for event in client.events(details=True, account=account, **place):
         blocks.append(event)
         if event.height >= until:
             return
@@ -89,7 +89,7 @@ def answer(request: Any) -> Any:
         case "events":
             blocks: list[Any] = []
             try:
-                events(request["start"], request["until"], request.get("after"), blocks)
+                events(request["start"], request["until"], request.get("after"), request.get("account"), blocks)
             except tintype.Error as error:
                 return failure(error) | {"blocks": blocks}
             return {"blocks": blocks}

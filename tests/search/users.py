@@ -8,6 +8,7 @@ own, which reads a request from each line: `python_user.py`, `javascript_user.mj
 import json
 import re
 import select
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -90,10 +91,11 @@ class Library:
         self.name, self.nodes, program = name, nodes, net.program
         lines: dict[str, list[str | Path]] = {
             "python": [sys.executable, HERE / "python_user.py"],
-            "javascript": ["node", HERE / "javascript_user.mjs"],
+            "javascript": [shutil.which("node") or "node", HERE / "javascript_user.mjs"],
             "rust": [binary("TINTYPE_RUST_USER", "rust-user")] if name == "rust" else [],
         }
-        line, pipe = [*lines[name], net.genesis_file, *(node.url for node in nodes)], subprocess.PIPE
+        words = [*lines[name], net.genesis_file, *(node.url for node in nodes)]
+        line, pipe = program.enter([str(word) for word in words]), subprocess.PIPE
         with (program.folder / f"{name}.log").open("a") as log:
             self.process = subprocess.Popen(line, env=program.env, stdin=pipe, stdout=pipe, stderr=log, text=True)
         program.cleanup.callback(self.close)
@@ -203,8 +205,9 @@ class CommandLine:
                 return ["program", "query", request["program"], do]
         return ["query", "tx" if do == "receipt" else do, *([request["name"]] if "name" in request else [])]
 
-    def _events(self, start: int, until: int, seconds: int, after: Any = None) -> Any:
+    def _events(self, start: int, until: int, seconds: int, after: Any = None, account: str | None = None) -> Any:
         place = ["--after", "{height}:{hash}:{time}".format(**after)] if after else ["--from", start]
+        place += ["--account", account] if account else []
         line = [str(word) for word in (self.program.binary, "--json", *self.place, "events", *place)]
         blocks: list[Any] = []
         with subprocess.Popen(

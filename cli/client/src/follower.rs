@@ -1,13 +1,16 @@
 //! Follows the events of a chain through restarts and changes of the node. It misses no block,
 //! repeats none, goes on after a restore, and notices when the chain goes back. It trusts the nodes.
 
-use crate::{BAD_CERTIFICATE_CODE, Client, ErrorKind, Result, SeenBlock, WENT_BACK_CODE, paths};
+use crate::{
+    BAD_CERTIFICATE_CODE, Client, ErrorKind, Result, SeenBlock, WENT_BACK_CODE,
+    lag_watch::LagWatch, paths,
+};
 use api_types::{Alarm, Event, EventPosition, MovementsById, Receipt, Status};
 use ledger::{
     hash::{Address, ChainId},
     units::Height,
 };
-use std::{ops::ControlFlow, time::Duration};
+use std::{collections::VecDeque, ops::ControlFlow, time::Duration};
 
 /// The pause after every node was tried.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
@@ -36,6 +39,7 @@ pub struct Follower {
     space: Option<(String, Option<String>)>,
     details: bool,
     failed_calls: bool,
+    refreshes_nodes: bool,
 }
 
 impl Follower {
@@ -50,6 +54,7 @@ impl Follower {
             space: None,
             details: false,
             failed_calls: false,
+            refreshes_nodes: false,
         }
     }
 
@@ -112,13 +117,24 @@ impl Follower {
         }
     }
 
+    /// Sets whether [`Follower::run`] also calls `nodes` every few seconds while its node gets no
+    /// blocks. Use this if the list changes, for example because it has only the nodes that answer.
+    #[must_use]
+    pub fn refreshing_nodes(self, refreshes_nodes: bool) -> Self {
+        Self {
+            refreshes_nodes,
+            ..self
+        }
+    }
+
     /// The height to give to [`Follower::from_height`] to continue later.
     pub const fn next_height(&self) -> Height {
         self.next
     }
 
     /// Passes each event to `on_event` until that breaks. `nodes` is asked again whenever all of
-    /// its nodes have been tried; an empty list ends the call, too.
+    /// its nodes have been tried; an empty list ends the call, too. The stream moves to another
+    /// node if its own fails, or gets no blocks for some seconds while others do.
     ///
     /// # Errors
     /// [`WENT_BACK_CODE`], or a refusal such as `pruned` or a bad certificate if every node refuses.
@@ -161,10 +177,21 @@ impl Follower {
         mut on_event: impl FnMut(Event, &str) -> ControlFlow<()>,
     ) -> Result {
         loop {
-            let (nodes, mut refusals) = (nodes(), Vec::new());
-            for node in &nodes {
-                match self.follow(node, &mut on_event) {
+            let listed = nodes();
+            let refreshes = self.refreshes_nodes;
+            let has_choice = refreshes || listed.len() > 1;
+            let mut all = || if refreshes { nodes() } else { listed.clone() };
+            let mut untried = VecDeque::from(listed.clone());
+            let mut refusals = Vec::new();
+            let mut attempts = 0;
+            while let Some(node) = untried.pop_front() {
+                attempts += 1;
+                match self.follow(&node, has_choice.then_some(&mut all), &mut on_event) {
                     Ok(ControlFlow::Break(())) => return Ok(()),
+                    Ok(ControlFlow::Continue(ahead)) if !ahead.is_empty() => {
+                        untried = ahead.into();
+                        refusals.clear();
+                    }
                     Err(error) if error.code == WENT_BACK_CODE => return Err(error),
                     Err(error) if error.kind == ErrorKind::Refused => refusals.push(error),
                     // A proxy answers with a page of its own while its node restarts. Before the
@@ -177,7 +204,7 @@ impl Follower {
                 }
             }
             // One node may lack old blocks that others still have.
-            if refusals.len() == nodes.len() {
+            if refusals.len() == attempts {
                 return refusals.pop().map_or(Ok(()), Err);
             }
             std::thread::sleep(RETRY_DELAY);
@@ -189,12 +216,14 @@ impl Follower {
             .is_some_and(|seen| seen.chain != ChainId::default())
     }
 
-    /// Follows one node until its stream ends.
+    /// Follows one node until its stream ends, or until some of `all` nodes have left it behind. It
+    /// then returns those.
     fn follow(
         &mut self,
         node: &Client,
+        mut all: Option<impl FnMut() -> Vec<Client>>,
         on_event: &mut impl FnMut(Event, &str) -> ControlFlow<()>,
-    ) -> Result<ControlFlow<()>> {
+    ) -> Result<ControlFlow<(), Vec<Client>>> {
         let status = match self.seen {
             Some(seen) if self.knows_chain() => seen.check_across_restores(node)?,
             Some(seen) => {
@@ -208,9 +237,17 @@ impl Follower {
         let mut flow = ControlFlow::Continue(());
         // Such a node cannot be checked yet. One that follows only spaces refuses the request.
         if status.height < seen.height && status.spaces.is_empty() {
-            return Ok(flow);
+            return Ok(ControlFlow::Continue(Vec::new()));
         }
-        let followed = node.events(&self.query(), |id, data| {
+        let mut watch = LagWatch::new(seen.chain, status.height);
+        let mut ahead = Vec::new();
+        let keeps_waiting = || {
+            if let Some(all) = &mut all {
+                ahead = watch.nodes_ahead(node, all);
+            }
+            ahead.is_empty()
+        };
+        let followed = node.events_while(&self.query(), keeps_waiting, |id, data| {
             // The data is empty if the filter selected nothing up to this id. A newer node may
             // also send events that this version does not know.
             let event = serde_json::from_str::<Event>(data).ok();
@@ -235,7 +272,7 @@ impl Follower {
             flow.is_continue()
         });
         self.seen = Some(seen);
-        followed.map(|()| flow)
+        followed.map(|()| flow.map_continue(|()| ahead))
     }
 
     fn query(&self) -> String {

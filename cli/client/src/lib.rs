@@ -18,6 +18,7 @@ mod history;
 mod http;
 mod joined_history;
 mod key_range;
+mod lag_watch;
 mod node_address;
 mod not_connected;
 #[doc(hidden)]
@@ -34,7 +35,7 @@ mod sender;
 mod statement;
 
 pub use answer::{Answer, code_text, is_in_block, matches_header, message_for, outcome_of};
-pub use any_node::{ReadFailure, from_any_node};
+pub use any_node::{ReadFailure, from_any_node, from_nodes_in_order};
 pub use api_types as api;
 pub use entries::get_entries;
 pub use error::{Error, ErrorKind, Result};

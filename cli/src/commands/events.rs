@@ -1,4 +1,5 @@
-//! `tintype events`: follows what happens on the chain. Continues with another node if its node dies.
+//! `tintype events`: follows what happens on the chain. Continues with another node if its node dies or
+//! falls behind.
 
 use crate::{
     failure::Result,
@@ -53,9 +54,11 @@ pub fn run(context: &Context, args: &EventsArgs) -> Result {
     let mut follower = match (args.from, args.after) {
         (Some(height), _) => Follower::from_height(Height(height)),
         (None, Some(position)) => Follower::after(position),
-        (None, None) => Follower::after_head(&context.client()?)?,
+        (None, None) => Follower::after_head(&context.current_client()?)?,
     };
-    follower = follower.details(!out.is_json());
+    follower = follower
+        .details(!out.is_json())
+        .refreshing_nodes(context.nodes.len() != 1);
     if let Some(account) = account {
         follower = follower.account(account);
     }

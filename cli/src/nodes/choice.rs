@@ -103,7 +103,7 @@ impl Selection {
         }
         if !self.has_remotes() {
             let mut running: Vec<Client> = self.nodes.iter().flat_map(KnownNode::client).collect();
-            self.prefer_largest_group(&mut running);
+            self.prefer_largest_group(&mut running, Client::name);
             return Some(running)
                 .filter(|running| !running.is_empty())
                 .ok_or_else(|| self.none_running());
@@ -115,12 +115,11 @@ impl Selection {
     }
 
     /// A node that a partition has just cut off calls itself synced for a few more seconds.
-    fn prefer_largest_group(&self, clients: &mut [Client]) {
+    pub(super) fn prefer_largest_group<T>(&self, nodes: &mut [T], name: fn(&T) -> &str) {
         let partition = Testnet::at(&self.dir).partition();
         if let Some(partition) = partition.filter(|_| !self.is_given) {
-            clients.sort_by_key(|client| {
-                let is_cut =
-                    |other: &&KnownNode| separates(&partition, client.name(), other.name());
+            nodes.sort_by_key(|node| {
+                let is_cut = |other: &&KnownNode| separates(&partition, name(node), other.name());
                 self.nodes.iter().filter(is_cut).count()
             });
         }

@@ -8,7 +8,7 @@ use crate::{
     output::Output,
     testnet::{Member, Testnet},
 };
-use client::{Client, from_any_node};
+use client::{Client, from_nodes_in_order};
 use ledger::units::Height;
 use node::config::NodeDir;
 use std::path::{Path, PathBuf};
@@ -58,6 +58,16 @@ impl Context {
         self.selection()?.best()
     }
 
+    /// Like [`Self::client`], for a command that decides by the state what to send. It compares the
+    /// heights of all nodes first, as a read does.
+    pub fn current_client(&self) -> Result<Client> {
+        let selection = self.selection()?;
+        selection
+            .readers()?
+            .next()
+            .ok_or_else(|| selection.none_running())
+    }
+
     /// See [`Selection::usable`].
     pub fn clients(&self) -> Result<Vec<Client>> {
         self.selection()?.usable()
@@ -72,7 +82,7 @@ impl Context {
     }
 
     /// Runs a command that only reads with the first node that has the data, see
-    /// [`Selection::readers`] and [`from_any_node`]. It must print after its last request.
+    /// [`Selection::readers`] and [`from_nodes_in_order`]. It must print after its last request.
     pub fn read(&self, mut show: impl FnMut(&Client) -> Result) -> Result {
         self.read_from(None, &mut show)
     }
@@ -88,7 +98,7 @@ impl Context {
             selection.wait_for(height)?;
         }
         let nodes = selection.readers()?;
-        from_any_node(nodes.map(|node| node.with_min_height(min_height)), show)?;
+        from_nodes_in_order(nodes.map(|node| node.with_min_height(min_height)), show)?;
         self.out.check_written()
     }
 

@@ -33,6 +33,7 @@ impl Selection {
             return Ok(Box::new(std::iter::once(node.client()?)));
         }
         let (mut found, late) = self.probe()?;
+        self.prefer_largest_group(&mut found, |probe| probe.client.name());
         found.sort_by_key(|probe| probe.readiness);
         if let Some(newer) = self.newer_than_first(&found) {
             found[..=newer].rotate_right(1);

@@ -42,7 +42,10 @@ pub fn sender(client: &Client, context: &Context) -> Result<Sender> {
         return Err(Failure::new(Exit::Refused, "wrong_chain", message)
             .help("choose a --node and a --dir of the same chain"));
     }
-    let mut sender = sender.or_through(others);
+    // A single --node can mean one side of a partition.
+    let mut sender = sender
+        .or_through(others)
+        .spreading_pending(context.nodes.len() != 1);
     if expected.is_some() {
         sender = sender.in_turns(Testnet::at(dir).sending_dir());
     }

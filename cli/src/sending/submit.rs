@@ -80,7 +80,13 @@ impl<'a> Submission<'a> {
         let typed = self.typed;
         let deadline = deadline_of(self.args.options());
         let attempt = || {
-            let client = context.client()?.with_deadline(Some(deadline));
+            // Only a command that waits for its block can notice later that its node is behind.
+            let client = if self.args.dry_run || self.args.sign_only || self.args.no_wait {
+                context.current_client()?
+            } else {
+                context.client()?
+            };
+            let client = client.with_deadline(Some(deadline));
             let findings = Review {
                 context,
                 client: &client,
@@ -222,11 +228,18 @@ impl<'a> Submission<'a> {
     /// The transaction is committed, so the command does not fail or wait long for these.
     fn movements(&self, answer: &TransactionAnswer) -> Option<Vec<Movement>> {
         let (id, height) = answer.id.zip(answer.height)?;
-        let client = self.context.client().ok()?.with_min_height(Some(height));
-        let found = client
-            .within(MOVEMENTS_TIMEOUT)
-            .get::<Explained<TransactionAnswer>>(&paths::transaction(&id));
-        found.ok()?.movements
+        let ask = |client: Result<Client>| {
+            let client = client
+                .ok()?
+                .with_min_height(Some(height))
+                .within(MOVEMENTS_TIMEOUT);
+            client
+                .get::<Explained<TransactionAnswer>>(&paths::transaction(&id))
+                .ok()
+        };
+        ask(self.context.client())
+            .or_else(|| ask(self.context.current_client()))?
+            .movements
     }
 
     /// Asks one node after the other, since the one that has committed the transaction may be gone.

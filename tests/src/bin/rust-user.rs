@@ -58,13 +58,14 @@ fn main() {
     let genesis = std::fs::read(arguments.next().expect("a genesis")).expect("a readable genesis");
     let genesis = Genesis::from_json(&genesis).expect("a valid genesis");
     let nodes: Vec<Client> = arguments.map(|url| Client::new(&url, &url)).collect();
+    let mut sender = None;
     for line in std::io::stdin().lines() {
         let request: Request = serde_json::from_str(&line.expect("text")).expect("a request");
         let answer = match request.r#do.as_str() {
             "send" => request
                 .orders
                 .iter()
-                .map(|order| request.send(&nodes, order))
+                .map(|order| request.send(&mut sender, &nodes, order))
                 .collect(),
             "events" => request.follow(&nodes),
             _ => client::from_any_node(nodes.clone(), |node| {
@@ -98,7 +99,8 @@ fn number(read: serde_json::Result<i128>) -> String {
 }
 
 impl Request {
-    fn send(&self, nodes: &[Client], order: &Order) -> Value {
+    /// Like the other apps, it keeps its sender from one payment to the next.
+    fn send(&self, kept: &mut Option<Sender>, nodes: &[Client], order: &Order) -> Value {
         let draft = hex::decode(&order.draft).expect("hex");
         let draft: SignedTransaction = codec::decode(&draft, draft.len()).expect("a transaction");
         let key = node::config::read_key(&self.key).expect("a key");
@@ -107,8 +109,12 @@ impl Request {
             valid_for: self.valid_for,
             wait: self.waits.then_some(Duration::from_secs(self.seconds)),
         };
-        let sent = client::from_any_node(nodes.to_vec(), Sender::new).and_then(|sender| {
-            let sender = sender.or_through(nodes.to_vec());
+        let connect = || {
+            let sender = client::from_any_node(nodes.to_vec(), Sender::new)?;
+            Ok(sender.or_through(nodes.to_vec()))
+        };
+        let sent = kept.take().map_or_else(connect, Ok).and_then(|sender| {
+            let sender = kept.insert(sender);
             let operations = &draft.transaction.operations;
             match &order.reference {
                 Some(reference) => sender.send_once(&key, operations, reference, options),
@@ -127,6 +133,11 @@ impl Request {
                 let position = format!("{}:{hash}:{}", at["height"], at["time"]);
                 Follower::after(position.parse().expect("a position"))
             });
+        let account = self
+            .account
+            .as_ref()
+            .map(|text| text.parse().expect("an address"));
+        let follower = account.into_iter().fold(follower, Follower::account);
         let mut blocks = Vec::new();
         let on_event = |event, receipts: Vec<api::Receipt>| {
             let api::Event::Block(block) = event else {

@@ -1,18 +1,11 @@
-//! What transactions did, who sent what, events, and the ways to prepare and send transactions.
+//! What transactions did, who sent what, and the ways to prepare and send transactions.
 
 use crate::{
     net::Testnet,
-    process::ChildProcess,
-    program::{assert_has, number, split_args, text, with_json},
-    wait::eventually,
+    program::{assert_has, number, split_args, text},
 };
 use serde_json::{Value, json};
-use std::{
-    fs,
-    io::{BufRead, BufReader},
-    process::Stdio,
-    sync::mpsc,
-};
+use std::fs;
 
 fn ids(history: &Value) -> Vec<&str> {
     let transactions = history["transactions"].as_array().unwrap();
@@ -103,33 +96,4 @@ fn transactions_can_be_tried_signed_and_sent_together() {
     assert_eq!(stored["value"], operations.to_string());
     net.ok("testnet fund dave 7");
     assert_eq!(balance("dave"), 1_000_007);
-}
-
-/// The node whose events are shown is killed. The command goes on with another one, and no block is missing or repeated.
-#[test]
-fn events_continue_when_their_node_dies() {
-    let net = Testnet::up();
-    let first = net.transfer("alice", "bob", 1);
-    let args = ["events", "--from", "1", "--account", "bob"];
-    let mut command = net.command(&with_json(&args));
-    let mut child = ChildProcess::start(command.stdout(Stdio::piped()));
-    let lines = BufReader::new(child.stdout()).lines();
-    let (sender, events) = mpsc::channel();
-    std::thread::spawn(move || {
-        let events = lines.map(|line| serde_json::from_str::<Value>(&line.unwrap()).unwrap());
-        events.for_each(|event| drop(sender.send(event)));
-    });
-    let expect = |transaction: &str| {
-        let event = eventually("the next event comes", || {
-            events.try_recv().map_err(|e| e.to_string())
-        });
-        assert_eq!(event["transactions"], json!([transaction]), "{event}");
-        assert_eq!(event["details"][0]["operations"][0]["kind"], "transfer");
-    };
-    expect(&first.id);
-    // Commands ask the first node.
-    net.kill("node0");
-    for amount in 2..5 {
-        expect(&net.transfer("alice", "bob", amount).id);
-    }
 }

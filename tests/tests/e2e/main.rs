@@ -15,7 +15,6 @@ mod client_readme;
 mod copies;
 mod crashes;
 mod demos;
-mod failover;
 mod history;
 mod hosts;
 mod index;

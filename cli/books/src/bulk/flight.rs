@@ -1,7 +1,8 @@
 //! Follows the transactions of a list from the node's acceptance to their blocks.
 //!
 //! They have consecutive nonces, so only the oldest is awaited. A transaction stays in flight for as
-//! long as the node in use says that it is pending, and its rows are not sent again meanwhile.
+//! long as the node in use says that it is pending, and its rows are not sent again meanwhile. If
+//! nothing advances, the next node is asked, and gets the same bytes if it lacks them.
 
 use super::{Bulk, RETRY_PAUSE, markers::get_account};
 use client::{
@@ -33,7 +34,13 @@ pub(super) struct SentBatch {
     pub group: usize,
     pub id: TxId,
     pub nonce: Nonce,
-    pub bytes: u64,
+    pub encoded: Vec<u8>,
+}
+
+impl SentBatch {
+    pub const fn bytes(&self) -> u64 {
+        self.encoded.len() as u64
+    }
 }
 
 /// The transactions that a node has accepted, and what the earlier ones have shown.
@@ -51,6 +58,8 @@ pub(super) struct Flight {
     pub advanced_at: Instant,
     /// `None` until the first transaction is sent.
     pub sent_at: Option<Instant>,
+    /// The URL of the node that got the last transactions.
+    pub sent_to: String,
     /// The account's nonce when it was last read.
     pub account_nonce: Nonce,
 }
@@ -66,6 +75,7 @@ impl Flight {
             expects_failures: false,
             advanced_at: now,
             sent_at: None,
+            sent_to: String::new(),
             account_nonce: Nonce(0),
         }
     }
@@ -76,7 +86,7 @@ impl Flight {
 
     /// How many more bytes may be sent.
     pub fn room(&self) -> u64 {
-        let in_flight = self.pending.iter().map(|batch| batch.bytes).sum();
+        let in_flight = self.pending.iter().map(SentBatch::bytes).sum();
         self.bytes_max().saturating_sub(in_flight)
     }
 
@@ -106,6 +116,9 @@ impl Bulk<'_> {
                 // It may be on its way from the node that was in use before.
                 Err(error) if error.code == "not_found" && seconds == 0 => break,
                 Err(error) if error.code == "not_found" => {
+                    if flight.sent_to != node.url() {
+                        return self.resubmit(node, flight);
+                    }
                     flight.pending.clear();
                     return Err(trouble(node, "not_found", &error.message));
                 }
@@ -121,7 +134,7 @@ impl Bulk<'_> {
                 break;
             };
             match answer.height {
-                Some(_) => committed_bytes += batch.bytes,
+                Some(_) => committed_bytes += batch.bytes(),
                 // The later ones may wait for its nonce for ever.
                 None => flight.pending.clear(),
             }
@@ -153,7 +166,7 @@ impl Bulk<'_> {
         let waiting_since = flight
             .advanced_at
             .max(flight.sent_at.unwrap_or(flight.advanced_at));
-        let bytes = flight.pending.front().map_or(0, |oldest| oldest.bytes);
+        let bytes = flight.pending.front().map_or(0, SentBatch::bytes);
         let on_link = Duration::from_millis(bytes / SLOW_BYTES_PER_MS);
         if waiting_since.elapsed() > STALL_TIMEOUT.min(self.payer.patience / 3) + on_link {
             return Err(trouble(node, "timeout", &answer.message));

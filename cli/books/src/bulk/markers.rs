@@ -264,6 +264,11 @@ impl Bulk<'_> {
             let operations = Vec::from_iter(self.prefix().chain([next.clone()]));
             let sender = Sender::new(&node)?.or_through(self.payer.nodes.clone());
             let sent = sender.send(self.payer.key, &operations, options);
+            // The sender may have left a node that is cut off.
+            let is_in_use = |other: &Client| other.url() == sender.node().url();
+            if let Some(index) = self.payer.nodes.iter().position(is_in_use) {
+                self.payer.current.set(index);
+            }
             sent.map_err(|error| match &*error.code {
                 // Another run was faster, so the next attempt looks again.
                 "stale_nonce" | "nonce_taken" | "space_exists" | "version_mismatch" => Error {

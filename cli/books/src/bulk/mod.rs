@@ -60,7 +60,7 @@ pub struct Payer<'a> {
     pub chain: ChainId,
     /// At least one. The next is used when one fails.
     pub nodes: Vec<Client>,
-    /// How often the node in use has changed.
+    /// The index of the node in use, modulo the number of nodes.
     pub current: Cell<usize>,
     pub checker: &'a ProofChecker<'a>,
     /// How long to go on without progress.

@@ -155,6 +155,10 @@ impl Bulk<'_> {
         let unsent: Vec<&OpenGroup> = unsent.collect();
         if may_send && flight.room() > 0 && !unsent.is_empty() {
             let batches = self.sign_batches(&node, markers, &unsent, flight, is_careful)?;
+            for (batch, rows) in &batches {
+                self.groups[batch.group].sent.push((*rows, batch.id, None));
+            }
+            let batches = batches.into_iter().map(|(batch, _)| batch).collect();
             self.submit(&node, batches, flight)?;
         }
         self.await_block(&node, flight)
@@ -168,7 +172,7 @@ impl Bulk<'_> {
         groups: &[&OpenGroup],
         flight: &mut Flight,
         is_careful: bool,
-    ) -> Result<Vec<(SentBatch, RowSet, Vec<u8>)>> {
+    ) -> Result<Vec<(SentBatch, RowSet)>> {
         let checker = self.payer.checker.asking(node);
         let signer = match flight.pending.is_empty() {
             true => self.await_turn(node, flight)?,
@@ -210,15 +214,14 @@ impl Bulk<'_> {
                 }
                 let nonce = Nonce(signer.next_nonce.0 + batches.len() as u64);
                 let signed = self.sign(&round, nonce, operations)?;
-                let encoded = codec::encode(&signed);
                 let batch = SentBatch {
                     group: group.number,
                     id: signed.id(),
                     nonce,
-                    bytes: encoded.len() as u64,
+                    encoded: codec::encode(&signed),
                 };
-                room = room.saturating_sub(batch.bytes);
-                batches.push((batch, rows, encoded));
+                room = room.saturating_sub(batch.bytes());
+                batches.push((batch, rows));
                 open &= !rows;
                 // A marker's version serves once, and a dry run cannot see what is pending.
                 if !sends_references || is_careful || room == 0 {
@@ -251,23 +254,37 @@ impl Bulk<'_> {
         Ok(version)
     }
 
-    fn submit(
-        &mut self,
-        node: &Client,
-        batches: Vec<(SentBatch, RowSet, Vec<u8>)>,
-        flight: &mut Flight,
-    ) -> Result {
+    /// Gives the pending transactions to a node that lacks them. If it refuses one, a later round
+    /// signs the remaining rows again.
+    pub(super) fn resubmit(&mut self, node: &Client, flight: &mut Flight) -> Result {
+        let mut left = std::mem::take(&mut flight.pending);
+        while !left.is_empty() {
+            let mut batches = Vec::new();
+            let mut bytes = 0;
+            while bytes < ROUND_BYTES_MAX
+                && let Some(batch) = left.pop_front()
+            {
+                bytes += batch.bytes();
+                batches.push(batch);
+            }
+            self.submit(node, batches, flight)?;
+        }
+        Ok(())
+    }
+
+    fn submit(&mut self, node: &Client, batches: Vec<SentBatch>, flight: &mut Flight) -> Result {
         if batches.is_empty() {
             return Ok(());
         }
-        for (batch, rows, _) in &batches {
-            self.groups[batch.group].sent.push((*rows, batch.id, None));
-        }
-        let encoded: Vec<&[u8]> = batches.iter().map(|(.., bytes)| bytes.as_slice()).collect();
+        let encoded: Vec<&[u8]> = batches
+            .iter()
+            .map(|batch| batch.encoded.as_slice())
+            .collect();
         let answers = client::bulk::submit(node, &encoded, REQUEST_TIMEOUT)?;
         flight.sent_at = Some(Instant::now());
+        node.url().clone_into(&mut flight.sent_to);
         let mut outcome = Ok(());
-        for ((batch, ..), answer) in batches.into_iter().zip(answers) {
+        for (batch, answer) in batches.into_iter().zip(answers) {
             if answer.status == TransactionStatusKind::Pending {
                 flight.pending.push_back(batch);
             } else {

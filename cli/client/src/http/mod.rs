@@ -5,6 +5,7 @@ mod connector;
 mod credentials;
 mod failures;
 mod forwarded;
+mod head;
 mod own_writes;
 mod paced;
 mod proxy_variables;
@@ -15,6 +16,7 @@ mod watched_stream;
 
 pub use ca_file::{BAD_CERTIFICATE_CODE, CaFile};
 pub use credentials::Credentials;
+pub(crate) use head::CURRENT_AGE_MAX;
 pub use own_writes::CATCH_UP_TIMEOUT;
 pub use seen_block::{SeenBlock, WENT_BACK_CODE};
 
@@ -103,6 +105,7 @@ pub struct Client {
     min_height: Option<Height>,
     /// The highest block with a transaction that was sent through this client or a clone.
     written: Arc<Mutex<Option<SeenBlock>>>,
+    last_probe: Arc<Mutex<Option<head::LastProbe>>>,
 }
 
 impl Client {
@@ -127,6 +130,7 @@ impl Client {
             deadline: None,
             min_height: None,
             written: Arc::default(),
+            last_probe: Arc::default(),
         }
     }
 
@@ -391,7 +395,17 @@ impl Client {
     ///
     /// # Errors
     /// [`ErrorKind::Unreachable`], or `pruned` if the node does not have the first block.
-    pub fn events(&self, query: &str, mut on_event: impl FnMut(&str, &str) -> bool) -> Result {
+    pub fn events(&self, query: &str, on_event: impl FnMut(&str, &str) -> bool) -> Result {
+        self.events_while(query, || true, on_event)
+    }
+
+    /// Like [`Client::events`], but asks `keeps_waiting` whenever the stream is quiet.
+    pub(crate) fn events_while(
+        &self,
+        query: &str,
+        keeps_waiting: impl FnMut() -> bool,
+        mut on_event: impl FnMut(&str, &str) -> bool,
+    ) -> Result {
         let path = format!("{}{query}", paths::EVENTS);
         let answer = self.open(&path, None)?;
         if !answer.status().is_success() {
@@ -402,6 +416,7 @@ impl Client {
         let stream = WatchedStream {
             body: answer.into_body().into_reader(),
             is_node_alive: || node.fetch("/health", PROBE_INTERVAL).is_ok(),
+            keeps_waiting,
         };
         let mut reader = io::BufReader::new(stream);
         let (mut id, mut data) = (String::new(), String::new());

@@ -3,6 +3,7 @@
 //! ureq has no such timeout, and passes only its own timeouts to a connection. So a request gives
 //! its patience as `timeout_per_write`. A request without one, such as an event stream, has no pace.
 
+use super::watched_stream::QUIET_INTERVAL;
 use crate::pace::Pace;
 use ureq::{
     Timeout,
@@ -52,7 +53,11 @@ impl Transport for PacedTransport {
         self.inner.transmit_output(amount, self.limited(timeout))
     }
 
-    fn await_input(&mut self, timeout: NextTimeout) -> Result<bool, ureq::Error> {
+    fn await_input(&mut self, mut timeout: NextTimeout) -> Result<bool, ureq::Error> {
+        // Only event streams have this timeout. Once the answer has begun, their reads are repeated.
+        if self.is_between_requests && timeout.per_read.is_some() {
+            timeout.per_read = Some(QUIET_INTERVAL.into());
+        }
         self.is_between_requests = true;
         let before = self.buffers().input().len();
         let has_input = self.inner.await_input(self.limited(timeout))?;

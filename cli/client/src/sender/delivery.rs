@@ -9,9 +9,11 @@ use super::{
     Options, account,
     nodes::SenderNodes,
     outcome::{
-        Verdict, is_verdict_on, may_be_committed_elsewhere, may_pass, possibly_committed, reason_of,
+        Verdict, is_verdict_on, may_be_committed_elsewhere, may_be_outdated, may_pass,
+        possibly_committed, reason_of,
     },
     sign_with_nonce,
+    spread::Spread,
     turn::{LastSent, Turn},
 };
 use crate::{Error, ErrorKind, Result, http::PostFailure, paths};
@@ -136,6 +138,10 @@ impl<'a> Delivery<'a> {
             }
             verdict = self.post()?;
         }
+        if self.nodes.has_others() && may_be_outdated(&verdict) {
+            self.nodes.move_to_newest();
+            verdict = self.post()?;
+        }
         // A node that could not write the transaction to its disk has it nevertheless.
         let is_on_node = verdict.status == TransactionStatusKind::Pending
             || verdict.code.as_deref() == Some("not_stored");
@@ -252,6 +258,7 @@ impl<'a> Delivery<'a> {
     /// Waits until the transaction is committed or dropped, or the time is over.
     fn wait_for_block(&self, mut verdict: Verdict) -> Result<Verdict> {
         let (mut early_answers, mut gap) = (0, None);
+        let mut spread = Spread::new(self.signed, &self.nodes.node());
         while self.nodes.has_time() {
             let seconds = self.share().as_secs().clamp(1, WAIT_STEP_S);
             let requested_at = Instant::now();
@@ -271,6 +278,14 @@ impl<'a> Delivery<'a> {
             if requested_at.elapsed() < Duration::from_secs(seconds) {
                 early_answers += 1;
                 self.nodes.pause(retry_delay(early_answers));
+            } else if self.nodes.spreads_pending
+                && let Some((index, answer)) = spread.better_node(self.nodes)
+            {
+                self.nodes.current.set(index);
+                if answer.status != TransactionStatusKind::Pending {
+                    return Ok(self.explained(answer));
+                }
+                gap = None;
             } else if let Some(key) = self.key {
                 gap = self.fill_gap(key, gap);
             }

@@ -13,6 +13,7 @@ mod delivery;
 mod nodes;
 mod once;
 mod outcome;
+mod spread;
 mod turn;
 
 use crate::{Client, Error, ErrorKind, Explained, ProofChecker, Result, get_prices, paths};
@@ -80,6 +81,7 @@ pub struct Sender {
     on_signed: Option<fn(&SignedTransaction)>,
     /// Where the processes of this user take turns, see [`turn`].
     turns: Option<PathBuf>,
+    spreads_pending: bool,
 }
 
 /// How far a transaction is.
@@ -105,6 +107,7 @@ impl Sender {
             on_progress: None,
             on_signed: None,
             turns: None,
+            spreads_pending: true,
         })
     }
 
@@ -115,13 +118,29 @@ impl Sender {
         Self { turns, ..self }
     }
 
-    /// Sends through one of these nodes if the first one does not answer any more.
+    /// Sends through one of these nodes if the first one does not answer any more, is behind, or
+    /// does not pass a transaction on.
     #[must_use]
     pub fn or_through(mut self, others: Vec<Client>) -> Self {
         self.nodes.truncate(1);
         self.nodes.extend(others);
         self.current.set(0);
         self
+    }
+
+    /// Sets whether a transaction that stays pending is also given to the other nodes, as it is by
+    /// default. Turn this off to test one side of a partition.
+    #[must_use]
+    pub fn spreading_pending(self, spreads_pending: bool) -> Self {
+        Self {
+            spreads_pending,
+            ..self
+        }
+    }
+
+    /// The node that the next call begins with.
+    pub fn node(&self) -> &Client {
+        &self.nodes[self.current.get()]
     }
 
     /// The nodes for a call that begins now and may take as long as `wait`.
@@ -132,6 +151,7 @@ impl Sender {
             current: &self.current,
             chain: self.chain,
             deadline: first.deadline(),
+            spreads_pending: self.spreads_pending,
         }
     }
 
@@ -462,8 +482,20 @@ fn vary_for_device(node: &Client, transaction: &mut Transaction, valid_for: Opti
 }
 
 fn account(nodes: &SenderNodes<'_>, address: &Address) -> Result<api_types::Account> {
-    let account = nodes.node().get(&paths::account(&address));
-    match account.map_err(|error| nodes.unless_replaced(error)) {
+    let read = || {
+        let account = nodes.node().get(&paths::account(&address));
+        account.map_err(|error| nodes.unless_replaced(error))
+    };
+    let mut account = read();
+    if nodes.has_others()
+        && account
+            .as_ref()
+            .is_err_and(|error| error.code == "not_found")
+    {
+        nodes.move_to_newest();
+        account = read();
+    }
+    match account {
         Err(error) if error.code == "not_found" => {
             let message = format!("account {} does not exist", address.to_bech32());
             Err(Error::new(ErrorKind::Refused, "unknown_account", message)

@@ -2,7 +2,7 @@
 
 use crate::{Client, Error, ErrorKind, SeenBlock, paths, proof_checker::now};
 use api_types::{Status, TransactionAnswer};
-use ledger::hash::ChainId;
+use ledger::{hash::ChainId, units::Height};
 use std::{
     cell::Cell,
     time::{Duration, Instant},
@@ -22,6 +22,8 @@ pub(super) struct SenderNodes<'a> {
     pub current: &'a Cell<usize>,
     pub chain: ChainId,
     pub deadline: Option<Instant>,
+    /// Whether a transaction that stays pending goes to other nodes, too.
+    pub spreads_pending: bool,
 }
 
 impl SenderNodes<'_> {
@@ -72,6 +74,28 @@ impl SenderNodes<'_> {
         found.inspect(|index| self.current.set(*index)).is_some()
     }
 
+    /// The indexes of the other nodes that answer and follow the chain, the newest first.
+    pub fn others(&self) -> Vec<usize> {
+        let all = self
+            .all
+            .iter()
+            .map(|node| node.clone().with_deadline(self.deadline));
+        let wanted = (self.chain, Height::GENESIS);
+        self.node()
+            .others_at(&Vec::from_iter(all), wanted, Duration::ZERO)
+    }
+
+    /// Moves to the newest node, if that is ahead of the node in use. The node in use may
+    /// have caught up since its last answer, so the caller asks again in either case.
+    pub fn move_to_newest(&self) {
+        let height = |node: Client| node.head(Duration::ZERO).map(|head| head.height);
+        if let Some(&newest) = self.others().first()
+            && height(self.limited(&self.all[newest])) > height(self.node())
+        {
+            self.current.set(newest);
+        }
+    }
+
     /// Another program can take the address of a node that has died. Its errors say nothing about
     /// this chain.
     pub fn unless_replaced(&self, error: Error) -> Error {
@@ -86,9 +110,12 @@ impl SenderNodes<'_> {
 
     pub fn replaced_node(&self) -> Error {
         let node = self.node();
-        let message = format!("another chain runs at the address of {}", node.name());
+        let mut message = format!("another chain runs at the address of {}", node.name());
+        if let Some(head) = node.head(Duration::ZERO) {
+            message += &format!(": {:.12}, not {:.12}", head.chain, self.chain);
+        }
         Error::new(ErrorKind::Unreachable, "unreachable", message)
-            .help("check the nodes with `tintype status`")
+            .help("check the nodes with `tintype status`; a new chain needs a new sender")
     }
 
     /// Lets every client read what this transaction wrote, if it is in a block.

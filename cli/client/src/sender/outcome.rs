@@ -46,6 +46,16 @@ pub(super) fn may_pass(answer: &TransactionAnswer) -> bool {
     )
 }
 
+/// Whether the node may have rejected the transaction only because it lacks the newest blocks.
+pub(super) fn may_be_outdated(answer: &TransactionAnswer) -> bool {
+    let code = answer.code.as_deref().unwrap_or_default();
+    answer.is_rejected()
+        && matches!(
+            code,
+            "unknown_account" | "insufficient_for_fee" | "wrong_key" | "future_nonce"
+        )
+}
+
 /// What a node says about a transaction, without the end that every message about it gets.
 pub(super) fn reason_of(answer: &TransactionAnswer) -> &str {
     let split = answer

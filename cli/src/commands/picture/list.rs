@@ -8,8 +8,8 @@ use crate::{
     output::table::{grouped, table},
 };
 use client::{
-    Client, ErrorKind, ProofChecker, from_any_node, get_listed_picture, get_pictures, open_until,
-    waiting_by_prefix,
+    Client, ErrorKind, ProofChecker, from_nodes_in_order, get_listed_picture, get_pictures,
+    open_until, waiting_by_prefix,
 };
 use ledger::units::Height;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
@@ -43,7 +43,7 @@ pub(super) fn run(context: &Context, client: &Client, checker: &ProofChecker<'_>
             others.clone()
         });
         let nodes = std::iter::once(client.clone()).chain(others.flatten());
-        match from_any_node(nodes, |node| {
+        match from_nodes_in_order(nodes, |node| {
             get_listed_picture(checker, node, &list, *height)
         }) {
             Ok(picture) => Ok(ListedPicture {

@@ -4,7 +4,7 @@ use crate::{
     failure::{Failure, Result},
     nodes::context::Context,
 };
-use client::from_any_node;
+use client::from_nodes_in_order;
 use ledger::{light::HeaderPath, state::tree::Part, units::Height};
 use recovery::{
     node_snapshot::{NodeSnapshot, SnapshotHeight},
@@ -55,7 +55,7 @@ pub fn open_on_any_node(
     height: SnapshotHeight,
     trust: &Trust,
 ) -> Result<NodeSnapshot> {
-    from_any_node(context.selection()?.readers()?, |client| {
+    from_nodes_in_order(context.selection()?.readers()?, |client| {
         let mut nodes = context.clients()?;
         nodes.retain(|other| other.url() != client.url());
         nodes.insert(0, client.clone());

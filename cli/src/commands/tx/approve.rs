@@ -50,7 +50,7 @@ pub fn run(context: &Context, args: &TxArgs, named: Option<SecretKey>) -> Result
         return signed::sign_offline(context, args, &key, vec![operation], &typed);
     }
     let (options, deadline) = (args.options(), deadline_of(args.options()));
-    let client = context.client()?.with_deadline(Some(deadline));
+    let client = context.current_client()?.with_deadline(Some(deadline));
     let state = &latest_state(context, &client)?;
     let mut typed = TypedIdentities::new(&state.names);
     let change = &change(context, args, Some(state), &mut typed)?;

@@ -138,13 +138,16 @@ fn send(
     label: &Label,
     read: impl FnOnce(&Payer<'_>) -> Result<RowList>,
 ) -> Result {
-    let (client, out) = (context.client()?, context.out);
+    let (client, out) = (context.current_client()?, context.out);
     let checker = proof_checker(&context.dir, &client)?;
+    let mut nodes = other_nodes(&client, context)?;
+    nodes.retain(|other| other.url() != client.url());
+    nodes.insert(0, client.clone());
     let payer = Payer {
         key: &signer.key,
         acts_as: signer.acts_as,
         chain: sender(&client, context)?.chain(),
-        nodes: [vec![client.clone()], other_nodes(&client, context)?].concat(),
+        nodes,
         current: 0.into(),
         checker: &checker,
         patience: Duration::from_secs(args.timeout),

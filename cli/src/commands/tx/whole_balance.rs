@@ -54,7 +54,7 @@ pub(super) fn send(
 
 /// The balance, less the fee and the deposits. For a repeat, it is what was paid the first time.
 fn whole_balance(context: &Context, signer: &Signer, operations: &[Operation]) -> Result<Amount> {
-    let client = context.client()?;
+    let client = context.current_client()?;
     let checker = proof_checker(&context.dir, &client)?;
     let get = |address: &Address| {
         checker.get_verified::<api::Account>(&(paths::account(address) + "?proof=true"), address)

@@ -2,7 +2,7 @@
 // The file is long because it is one public class, with a method for each kind of read.
 
 import { cachedBlocks, checkedBlock } from './block.js';
-import { mostTelling } from './choice.js';
+import { hasNewerState, mostTelling } from './choice.js';
 import { Endpoint, endpointsOf } from './endpoint.js';
 import { readEntry, readPage, source } from './entries.js';
 import { invalid, TintypeError } from './error.js';
@@ -20,7 +20,7 @@ import { usesPrograms, withFacts } from './meaning.js';
 import { addressOrPrefix, digitsOf, historyOf, isPrefix, pathOf } from './paths.js';
 import { contradicts, headOf } from './position.js';
 import { concernsByProgram, methodName, programAddress, programFailure, programName, programsAmong, queryArguments, receiptIn, withExactJson } from './programs.js';
-import { readReference, readUnit } from './references.js';
+import { AT_ONE_NODE, isAbsence, readReference, readUnit } from './references.js';
 import { checkKey, Sender } from './sender.js';
 import { momentText, readStatement } from './statement.js';
 import { asExecuted, concerns, isInBlock, readContent } from './transaction.js';
@@ -209,7 +209,7 @@ export class Client {
 
   /** The transaction that an account has applied under a reference. The error is `not_found` if there is none. */
   async reference(/** @type {string} */ account, /** @type {string} */ text, /** @type {AtHeight} */ at = {}) {
-    return readReference(this.#askState(at), account, text);
+    return this.#readState(at, (ask) => readReference(ask, account, text));
   }
 
   /** The unit in which people write the chain's amounts, or null. */
@@ -489,7 +489,20 @@ export class Client {
 
   /** @type {(path: string | null, name: import('./state.js').Name, at: AtHeight) => Promise<any>} */
   #entry(path, name, at) {
-    return this.#askState(at)((from, height) => readEntry(from, path, name, height));
+    return this.#readState(at, (ask) => ask((from, height) => readEntry(from, path, name, height)));
+  }
+
+  /**
+   * An entry that is missing in the latest state of one node is read again if another node is ahead.
+   * @type {<T>(at: AtHeight, read: (ask: import('./references.js').AskState) => Promise<T>) => Promise<T>}
+   */
+  #readState(at, read) {
+    return read(this.#askState(at)).catch(async (error) => {
+      if (at.height != null || AT_ONE_NODE in Object(at) || this.nodes.length === 1 || !isAbsence(error)) throw error;
+      const { height } = error.details;
+      if (!(await hasNewerState(this.nodes.map((url) => this.endpoint(url)), height))) throw error;
+      return read(this.#askState({ minHeight: height + 1 })).catch((other) => Promise.reject(isAbsence(other) ? other : error));
+    });
   }
 
   /** @type {(at: AtHeight) => import('./references.js').AskState} */

@@ -1,5 +1,6 @@
-// Follows the events of the chain. When a node fails, the next one continues after the last block that arrived.
+// Follows the events of the chain. When a node fails or lags, another one continues after the last block that arrived.
 
+import { LagWatch } from './choice.js';
 import { isDenied } from './endpoint.js';
 import { escape, open, parseJson, query } from './http.js';
 import { readIdentity } from './identity.js';
@@ -39,6 +40,10 @@ import { readContent } from './transaction.js';
 const ANSWER_MAX_MS = 5_000;
 /** Nodes send at least a comment every 15 seconds. */
 const SILENCE_MAX_MS = 20_000;
+/** By default, an idle chain is never quiet for this long. */
+const QUIET_MS = 1500;
+/** What a stream yields after each `QUIET_MS` without data. */
+const QUIET = Symbol('quiet');
 const RETRY_MS = 500;
 /** Attempts until nodes that do not answer no longer count, if all others have deleted the blocks or refuse the caller. */
 const REFUSALS_MAX = 60;
@@ -77,7 +82,12 @@ export async function* follow(client, options = {}) {
       // Only this node has left the chain.
       wentBack = undefined;
       seen = head;
+      const watch = new LagWatch();
       for await (const event of events) {
+        if (event === QUIET) {
+          if (await preferNodesAhead(client, `${node}`, watch, seen)) break;
+          continue;
+        }
         refusals = 0;
         if (event.alarm === 'blocks_undone') {
           if (!hasOnlyHeight) continue;
@@ -111,6 +121,27 @@ export async function* follow(client, options = {}) {
     }
     if (next === before && !signal?.aborted) await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
   }
+}
+
+/**
+ * Puts the nodes first that have left `url` behind, and returns whether there are any.
+ * @type {(client: import('./client.js').Client, url: string, watch: LagWatch, seen: Position) => Promise<boolean>}
+ */
+async function preferNodesAhead(client, url, watch, seen) {
+  const others = client.nodes.filter((other) => other !== url).map((other) => client.endpoint(other));
+  const ahead = (await watch.nodesAhead(client.endpoint(url), others, seen)).map((node) => node.url);
+  if (ahead.length === 0) return false;
+  // The list may have been replaced meanwhile.
+  client.nodes = [...new Set([...ahead.filter((other) => client.nodes.includes(other)), ...client.nodes])];
+  return true;
+}
+
+/** Whether a step takes longer than `QUIET_MS`. @type {(step: Promise<unknown>) => Promise<boolean>} */
+function isQuiet(step) {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(resolve, QUIET_MS, true);
+    step.finally(() => clearTimeout(timer)).then(() => resolve(false), reject);
+  });
 }
 
 /** The part of the query that selects transactions. @type {(options: EventOptions) => string} */
@@ -165,7 +196,9 @@ async function connect(node, path, signal) {
     try {
       let text = '';
       for (;;) {
-        const { done, value } = await within(reader.read(), SILENCE_MAX_MS);
+        const read = within(reader.read(), SILENCE_MAX_MS);
+        while (await isQuiet(read)) yield QUIET;
+        const { done, value } = await read;
         if (done) return;
         const events = (text + value).split('\n\n');
         text = events.pop() ?? '';

@@ -122,7 +122,7 @@ export async function trustBlock(trustedHash, block) {
 export async function verifyLightBlock(from, block) {
   const { header } = block;
   checkProtocol(header);
-  if (header.chain !== from.header.chain) throw invalid('it belongs to another chain');
+  if (header.chain !== from.header.chain) throw invalid(`it belongs to another chain, ${header.chain.slice(0, 12)}`);
   if (header.height <= from.header.height) throw invalid('it does not come after the trusted block');
   const isNext = header.height === from.header.height + 1;
   if (isNext && (header.parent !== from.hash || header.validators !== from.header.next_validators)) {

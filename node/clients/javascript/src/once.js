@@ -5,7 +5,7 @@
 
 import { TintypeError } from './error.js';
 import { failureOf, meaningOf, operationsHash, REFERENCE_USED, referenceIn } from './meaning.js';
-import { isAbsence } from './references.js';
+import { AT_ONE_NODE, isAbsence } from './references.js';
 
 /**
  * `repeated` says that this is an earlier transaction. If no node has its block any more, `index` and `block_hash` are null.
@@ -33,8 +33,10 @@ export class FirstResult {
   }
 
   /** Null while the reference is free. Throws if no node says. */
-  async find() {
-    return (this.#first ??= await this.#client.reference(this.#account, `${referenceIn(this.#operations)}`).catch((error) => {
+  async find(isAfterFailure = false) {
+    /** @type {object} */
+    const at = isAfterFailure ? {} : { [AT_ONE_NODE]: true };
+    return (this.#first ??= await this.#client.reference(this.#account, `${referenceIn(this.#operations)}`, at).catch((error) => {
       if (!isAbsence(error)) throw error;
       return null;
     }));
@@ -45,7 +47,7 @@ export class FirstResult {
    * @type {(error: TintypeError, chain?: string) => Promise<CommittedOnce>}
    */
   async after(error, chain) {
-    const first = await this.find().catch(() => Promise.reject(unknownResult(error)));
+    const first = await this.find(true).catch(() => Promise.reject(unknownResult(error)));
     if (!first) throw ['timeout', REFERENCE_USED].includes(failureOf(error.code, this.#operations)) ? unknownResult(error) : error;
     const { id, height, verified } = first;
     if (first.operations_hash !== (await operationsHash(this.#operations))) {
@@ -64,7 +66,7 @@ export class FirstResult {
 /** To call it failed could make the caller pay in another way. @type {(error: TintypeError) => TintypeError} */
 export function unknownResult({ code, message, details }) {
   if (code === 'timeout') return new TintypeError(code, message, SEND_AGAIN, { ...details, status: 'unknown' });
-  const why = `no node says whether another transaction has applied the reference; this attempt got ${code}`;
+  const why = `no node says whether another transaction has applied the reference; this attempt got ${code}: ${message}`;
   return new TintypeError('timeout', why, SEND_AGAIN, { status: 'unknown', reason: code });
 }
 

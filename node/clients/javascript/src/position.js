@@ -80,7 +80,7 @@ async function continues(node, seen, signal) {
 
 /** @type {(seen: Position, head: Position) => TintypeError} */
 function wentBack(seen, { chain, height }) {
-  const why = seen.chain && chain !== seen.chain ? 'has another chain' : 'does not have that block';
+  const why = seen.chain && chain !== seen.chain ? `has another chain, ${chain?.slice(0, 12)},` : 'does not have that block';
   return new TintypeError(
     'chain_went_back',
     `the chain went back: block ${seen.height} was seen, but the node ${why} and is at height ${height}`,

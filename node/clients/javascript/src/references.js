@@ -38,6 +38,9 @@ export function warnOfMissingReference(options) {
   console.warn(`tintype: \`reference\` is ${given.reference}, so a repeat of this transaction is applied again; give a text, or leave the option out`);
 }
 
+/** The option with which a sender takes one node's word that a reference is free. A mistake only costs a fee. */
+export const AT_ONE_NODE = Symbol('at one node');
+
 /** Whether the state lacks the entry. A proxy can say `not_found`, too. @type {(error: any) => boolean} */
 export const isAbsence = ({ code, details }) => code === 'not_found' && 'verified' in details;
 

@@ -258,8 +258,13 @@ export class Sender {
     if (this.#inWindow().every((item) => item.signed)) return;
     const { address } = this.#key;
     // The client reads its own writes, so this nonce is after those of all settled transactions.
-    const account = await this.#client.account(address).catch((error) => {
+    const account = await this.#client.account(address).catch(async (error) => {
       if (error.code !== 'not_found') throw error;
+      const found = await this.#client.chain();
+      if (this.#chain && found !== this.#chain) {
+        const message = `the nodes run another chain, ${found.slice(0, 12)}, and this sender signs for ${this.#chain.slice(0, 12)}`;
+        throw new TintypeError('wrong_chain', message, 'create a new client and sender for that chain');
+      }
       throw new TintypeError(
         'unknown_account',
         `account ${address} does not exist`,

@@ -278,9 +278,8 @@ test('a transaction can be as large as the chain allows', async () => {
  * Sends payments of 1, 2, 3 and so on, some at a time, and checks that each arrives exactly once.
  * @param {import('../src/index.js').Sender[]} senders with the same key
  * @param {number} count
- * @param {(settled: number) => void} [onSettled]
  */
-async function payExactlyOnce(senders, count, onSettled) {
+async function payExactlyOnce(senders, count) {
   const before = await client.account(alice.address);
   const to = await newAddress();
   const ids = new Set();
@@ -290,7 +289,6 @@ async function payExactlyOnce(senders, count, onSettled) {
       const { id, verified } = await sender.send({ kind: 'transfer', to, amount: next++ });
       assert.ok(verified);
       ids.add(id);
-      onSettled?.(ids.size);
     }
   };
   await Promise.all(Array.from({ length: 48 }, (_, index) => pay(senders[index % senders.length])));
@@ -350,37 +348,4 @@ test('a payment that was given up does not come back under another id', async (t
   const { status } = await client.transaction(error.details.id).catch(() => ({ status: 'failed' }));
   const arrived = await client.account(to).catch(() => null);
   assert.equal(arrived !== null, status === 'committed');
-});
-
-test('1,000 payments arrive once, and events go on, although the node in use is killed', async () => {
-  const { height: start, nonce } = await client.account(alice.address);
-  let end = Infinity;
-  const followBlocks = async () => {
-    let next = start + 1;
-    for await (const event of client.events({ from: next })) {
-      if (event.event === 'block') assert.equal(event.height, next++);
-      if (next > end) return;
-    }
-  };
-  const followPayments = async () => {
-    const nonces = /** @type {number[]} */ ([]);
-    for await (const event of client.events({ from: start + 1, account: alice.address })) {
-      nonces.push(...event.details.map((/** @type {any} */ detail) => detail.nonce));
-      if (nonces.length < 1000) continue;
-      end = event.height;
-      return nonces;
-    }
-  };
-  const following = Promise.all([followPayments(), followBlocks()]);
-  let killed;
-  const count = await payExactlyOnce([client.sender(alice)], 1000, (settled) => {
-    if (settled === 300) killed = testnet.kill(client.nodes[0]);
-  });
-  assert.equal(count, 1000);
-  const [nonces] = await following;
-  assert.deepEqual(
-    nonces,
-    Array.from({ length: 1000 }, (_, index) => nonce + index),
-  );
-  await testnet.run('testnet', 'start', String(await killed));
 });

@@ -16,7 +16,7 @@ export declare class FirstResult {
      */
     constructor(client: import('./client.js').Client, sender: string, operations: any[]);
     /** Null while the reference is free. Throws if no node says. */
-    find(): Promise<import("./references.js").AppliedReference | null>;
+    find(isAfterFailure?: boolean): Promise<import("./references.js").AppliedReference | null>;
     /**
      * Throws the error of an attempt, unless the reference was applied or may have been.
      * @type {(error: TintypeError, chain?: string) => Promise<CommittedOnce>}

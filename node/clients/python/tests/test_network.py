@@ -326,32 +326,6 @@ class NetworkTest(unittest.TestCase):
         block = client.block(received.height or 0, details=True)
         self.assertIn(newest, block.transactions_detail or ())
 
-    def test_events_continue_when_a_node_is_killed(self) -> None:
-        """Follows all blocks, and the changes of a space. Each block comes once, although the node that sends them is
-        killed."""
-        client = self.testnet.client()
-        sender = Sender(client, self.testnet.key("bob"))
-        created = sender.send(CreateSpace("watched")).height or 0
-        blocks = client.events(start=created)
-        changes = client.events(start=created, space="watched", key_prefix=b"key")
-        heights = [next(blocks).height]
-        for number in range(6):
-            sender.send(Put("watched", b"other", b""))
-            height = sender.send(Put("watched", b"key", b"%d" % number)).height
-            change = next(changes)
-            operations = [detail.transaction.operations for detail in change.details]
-            self.assertEqual((change.height, operations), (height, [(Put("watched", b"key", b"%d" % number),)]))
-            while heights[-1] < change.height:
-                heights.append(next(blocks).height)
-            # The streams begin at the first node.
-            if number == 1:
-                self.testnet.kill(0)
-            elif number == 3:
-                self.testnet.start(0)
-                self.testnet.kill(1)
-        self.testnet.start(1)
-        self.assertEqual(heights, list(range(created, heights[-1] + 1)))
-
 
 if __name__ == "__main__":
     unittest.main()

@@ -26,7 +26,7 @@ from .answers import (
     TransactionStatus,
 )
 from .blocks import LightBlock
-from .choice import CURRENT_SECONDS, newest_node, weight
+from .choice import CURRENT_SECONDS, has_newer_state, newest_node, weight
 from .codec import U64, Address
 from .errors import Error, InputError, NotVerifiedError, RefusedError, error_from
 from .events import follow_blocks, mark_after
@@ -42,7 +42,7 @@ from .node import REQUEST_SECONDS, Node, api_path, nodes_at
 from .programs import checked_method, checked_name, is_program, program_address, query_arguments
 from .proof_checker import HASH_DIGITS_MIN, Document, Page, ProofChecker, read_unproven
 from .receipts import Program, QueryResult, Receipt, query_result, reading, receipt_in
-from .references import AppliedReference, Unit, read_reference, read_unit
+from .references import AppliedReference, Unit, is_absence, read_reference, read_unit
 from .statement import Moment, Statement, StatementReader
 from .transactions import Parameters, Transaction
 
@@ -451,7 +451,36 @@ class Client:
         min_height: int | None,
         **query: str | int | None,
     ) -> T:
-        """Reads from the state of a height, or from the latest one."""
+        """Reads from the state of a height, or from the latest one. An entry that is missing in the latest state of
+        one node is read again if another node is ahead."""
+        try:
+            return self._read_once(check, segments, height, min_height, **query)
+        except RefusedError as error:
+            if height is not None or len(self.nodes) == 1 or not is_absence(error):
+                raise
+            absence = error
+        absent_at = absence.details["height"]
+        if has_newer_state(self.nodes, self.nodes[self._first % len(self.nodes)], absent_at):
+            try:
+                return self._read_once(check, segments, None, absent_at + 1, **query)
+            except Error as error:
+                if is_absence(error):
+                    raise
+        raise absence
+
+    def _record_at_one_node(self, space: str, key: bytes) -> Record:
+        """Like `record`, but faster if the record is missing, because no other node is asked."""
+        check = partial(self.checker.record, space=space, key=key)
+        return self._read_once(check, ("spaces", space, "records", key), None, None)
+
+    def _read_once(
+        self,
+        check: Callable[[Document], T],
+        segments: Segments,
+        height: int | None,
+        min_height: int | None,
+        **query: str | int | None,
+    ) -> T:
         height = checked_height(height, "height")
         if height is not None and height < (checked_height(min_height, "min_height") or 0):
             raise InputError("malformed", "`height` is below `min_height`", "give only one of them")

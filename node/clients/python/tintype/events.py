@@ -1,8 +1,7 @@
-"""Follows the blocks of a chain as server-sent events, and continues at another node when one dies."""
+"""Follows the blocks of a chain as server-sent events, and continues at another node when one dies or lags."""
 
 from __future__ import annotations
 
-import itertools
 import json
 import re
 import time
@@ -12,6 +11,7 @@ from dataclasses import replace
 from typing import Any
 
 from .answers import BlockEvent
+from .choice import LagWatch
 from .credentials import DENIED
 from .errors import BlocksUndoneWarning, Error, InputError, NotVerifiedError, UnreachableError
 from .marks import BehindError, BlockMark, is_continued, read_head, read_mark
@@ -46,20 +46,30 @@ def follow_blocks(
     Raises an error if no node can continue the stream or accepts its token, or if the chain went back.
     """
     follower = _Follower(height, query, last)
-    for turn, node in enumerate(itertools.cycle(nodes), start=1):
+    untried = list(nodes)
+    while True:
+        node = untried.pop(0)
         try:
-            yield from follower.stream(node)
+            yield from follower.stream(node, LagWatch(node, nodes))
+        except _LeftBehind as left:
+            untried = left.ahead
         except Error as error:
             if error.code in ("bad_request", "chain_went_back"):
                 raise
             follower.errors[node] = error
-        if turn % len(nodes) == 0:
+        if not untried:
+            untried = list(nodes)
             errors = follower.errors.values()
             # A node that does not answer now may have the blocks that others have deleted or refuse.
             is_final = all(error.code in ("pruned", *DENIED) for error in errors)
             if len(errors) == len(nodes) and (is_final or time.monotonic() > follower.alive_at + RECONNECT_SECONDS):
                 raise min(errors, key=lambda error: isinstance(error, UnreachableError))
             time.sleep(RECONNECT_PAUSE_SECONDS)
+
+
+class _LeftBehind(Exception):
+    def __init__(self, ahead: list[Node]) -> None:
+        self.ahead = ahead
 
 
 class _Follower:
@@ -76,12 +86,17 @@ class _Follower:
         self.errors: dict[Node, Error] = {}
         self.alive_at = time.monotonic()
 
-    def stream(self, node: Node) -> Iterator[BlockEvent]:
+    def stream(self, node: Node, watch: LagWatch) -> Iterator[BlockEvent]:
         """The next blocks from one node. Always ends with an error."""
         is_complete = self._query.get("account") is None and self._query.get("space") is None
         last = self._check(node)
         path = api_path("events", **{"from": self._next_height}, **self._query)
-        for count, document in enumerate(read_events(node.lines(path, SILENCE_SECONDS_MAX))):
+
+        def on_quiet() -> None:
+            if ahead := watch.nodes_ahead(self._last or last):
+                raise _LeftBehind(ahead)
+
+        for count, document in enumerate(read_events(node.lines(path, SILENCE_SECONDS_MAX, on_quiet))):
             if count == 0:
                 # The node may have been replaced between the check and the request.
                 last = self._check(node)
@@ -126,7 +141,7 @@ class _Follower:
 
 
 def _went_back(node: Node, last: BlockMark, head: BlockMark) -> Error:
-    what = "has other blocks" if head.chain_id == last.chain_id else "has another chain"
+    what = "has other blocks" if head.chain_id == last.chain_id else f"has another chain, {head.chain_id[:12]},"
     message = (
         f"the chain went back: the stream was at height {last.height}, but {node.url} {what} "
         f"and is at height {head.height}"

@@ -77,6 +77,7 @@ class HeightFloor:
                 return request(node, max(lowest, self._height))
             except (BehindError, NotVerifiedError) as error:
                 if isinstance(error, BehindError):
+                    self._refuse_other_chain(node)
                     behind.append(node)
                 # Both also happen when the chain is not the one that the client remembers.
                 self._drop_if_undone(node)
@@ -93,6 +94,13 @@ class HeightFloor:
                 if not may_change or time.monotonic() > deadline:
                     raise
             time.sleep(CATCH_UP_POLL_SECONDS)
+
+    def _refuse_other_chain(self, node: Node) -> None:
+        """A node of another chain than the trusted one is not behind, and waiting for it does not help."""
+        trusted = self._checker.newest
+        if trusted is not None and (found := read_head(node).chain_id) != trusted.chain:
+            message = f"{node.url} runs another chain, {found[:12]}, and this client trusts {trusted.chain[:12]}"
+            raise NotVerifiedError("verification_failed", message, "create a new client with that chain's genesis")
 
     def _drop_if_undone(self, node: Node) -> None:
         """Forgets what the client has seen, if this node shows that the chain went back."""

@@ -114,7 +114,7 @@ class TrustedHeader:
         if it is false."""
         header = block.header
         if header.chain != self.chain:
-            raise ValueError("the header belongs to another chain")
+            raise ValueError(f"the header belongs to another chain, {header.chain[:12]}")
         check_protocol(header.protocol_version)
         if header.height <= self.height:
             raise ValueError(f"height {header.height} is not ahead of the trusted height {self.height}")

@@ -7,15 +7,16 @@ import json
 import os
 import re
 import ssl
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Any
 from urllib.parse import SplitResult, quote, urlencode, urlsplit
 
 from .credentials import headers_for
 from .errors import InputError, RefusedError, UnreachableError, bad_answer, error_from
 from .pace import Pace
+from .streams import stream_response
 
 CONNECT_SECONDS = 2.0
 REQUEST_SECONDS = 10.0
@@ -143,12 +144,12 @@ class Node:
             connection.close()
         return response.status, self._decoded(content, response)
 
-    def lines(self, path: str, seconds: float) -> Iterator[str]:
+    def lines(self, path: str, seconds: float, on_quiet: Callable[[], None] = lambda: None) -> Iterator[str]:
         """The lines of an answer that does not end by itself. Raises `UnreachableError` after so many seconds without a
-        line."""
+        line. Until then it calls `on_quiet` now and then, which may raise an error."""
         connection = self._new_connection()
         try:
-            response = self._send(connection, path, None, seconds, is_stream=True)
+            response = self._send(connection, path, None, seconds, on_quiet)
             if response.status != 200:
                 raise error_from(self._decoded(response.read(ANSWER_BYTES_MAX), response), response.status)
             for line in response:
@@ -174,9 +175,11 @@ class Node:
     def _new_connection(self) -> http.client.HTTPConnection:
         """A connection that is not open yet."""
         host, port = str(self._parts.hostname), self._parts.port
+        # Without a port, `http.client` takes the end of an IPv6 address for one.
         if self._parts.scheme == "https":
+            port = port or http.client.HTTPS_PORT
             return http.client.HTTPSConnection(host, port, timeout=CONNECT_SECONDS, context=self._tls)
-        return http.client.HTTPConnection(host, port, timeout=CONNECT_SECONDS)
+        return http.client.HTTPConnection(host, port or http.client.HTTP_PORT, timeout=CONNECT_SECONDS)
 
     def _send(
         self,
@@ -184,14 +187,14 @@ class Node:
         path: str,
         body: bytes | None,
         seconds: float,
-        is_stream: bool = False,
+        on_quiet: Callable[[], None] | None = None,
     ) -> http.client.HTTPResponse:
         if connection.sock is None:
             connection.connect()
         connection.sock.settimeout(seconds)
         pace = Pace(connection.sock, seconds)
-        if not is_stream:
-            connection.response_class = pace.response  # type: ignore[assignment]
+        response = pace.response if on_quiet is None else partial(stream_response, seconds, on_quiet)
+        connection.response_class = response  # type: ignore[assignment]
         target = self._parts.path.rstrip("/") + path
         if body is None:
             connection.request("GET", target, headers=self._secrets)

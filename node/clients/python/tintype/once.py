@@ -17,8 +17,8 @@ from .meaning import REFERENCE_USED, REFERENCES_SPACE, Note, actions_of, failure
 from .node import api_path
 from .operations import ActAs
 from .proof_checker import read_unproven
-from .references import AppliedReference, is_absence
-from .submission import SEND_AGAIN, Submission
+from .references import AppliedReference, is_absence, read_reference
+from .submission import SEND_AGAIN, WRONG_CHAIN, Submission
 
 
 class FirstResults:
@@ -37,7 +37,8 @@ class FirstResults:
         if is_in_bulk and self._client.ask(lambda node: node.request(path))[0] == HTTPStatus.NOT_FOUND:
             return None
         try:
-            return self._client.reference(account, submission.reference)
+            read = self._client.record if submission.versions else self._client._record_at_one_node
+            return read_reference(read, account, submission.reference)
         except RefusedError as error:
             if not is_absence(error):
                 raise
@@ -81,4 +82,6 @@ def _undecided(error: Error, code: str) -> UndecidedError:
     if isinstance(error, UndecidedError):
         return error
     message = f"no node says whether another transaction has applied the reference; this attempt got {error.code}"
+    if error.code == WRONG_CHAIN:
+        return UndecidedError(WRONG_CHAIN, f"{message}: {error.message}", error.help, {"status": "unknown"})
     return UndecidedError(code, message, SEND_AGAIN, {"status": "unknown"})

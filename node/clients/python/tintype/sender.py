@@ -18,6 +18,7 @@ example, the transaction may be committed.
   happens if a transaction expires.
 - A transaction gets a *new* nonce only when its old one was used by another program. At least half of the nodes must
   answer, one of them must say so, and none may say that the transaction is in a block or can still get into one.
+  A node that lacks the block with that nonce for several seconds counts as one that does not answer.
 - `not_found` says that the nonce was used in a block that the node lacks, perhaps by this very transaction. That alone
   never leads to a new nonce. If all nodes say so, the outcome stays unknown, and the caller gets an `UndecidedError`.
 - If a transaction is invalid, the later ones still need its nonce to be used: a transfer of nothing to the sender
@@ -28,8 +29,9 @@ example, the transaction may be committed.
 - Signatures are salted. So equal operations of two programs are two transactions, even with the same nonce.
 
 # Why nothing is lost
-Undecided transactions are sent again until a block decides them, or all nodes refuse the token or the key. The thread
-ends only then, and a Python program waits for it before it exits. A program that crashes repeats its reference.
+Undecided transactions are sent again until a block decides them, or all nodes refuse the token, the key or the chain.
+The thread ends only then, and a Python program waits for it before it exits. A program that crashes repeats its
+reference.
 
 # Trust
 If the client has `trust`, each transaction's block is verified. That a nonce was used by another program is the word of
@@ -54,6 +56,7 @@ from .client import Client
 from .codec import encode_as
 from .credentials import DENIED
 from .errors import Error, InputError, RefusedError, UndecidedError, UnreachableError
+from .floor import CATCH_UP_SECONDS
 from .forks import reset_after_fork
 from .genesis import Genesis
 from .inputs import checked_secret_key, refuse_seed, role_for, wrong_type
@@ -67,7 +70,7 @@ from .receipts import Receipt
 from .references import NO_REFERENCE, checked_reference, warn_of_missing_reference
 from .references import memo as memo_operation
 from .salts import add_salts, can_salt
-from .submission import BARRED, WRONG_KEY, Future, Submission, given_up_error
+from .submission import BARRED, WRONG_CHAIN, WRONG_KEY, Future, Submission, given_up_error
 from .transactions import Operation, Transaction, Transfer, checked_operations
 from .verdicts import INVALID, SUBMIT_SECONDS, read_verdict, submit
 from .window import Window
@@ -329,7 +332,13 @@ class Sender:
     def _read_account(self) -> None:
         """Reads the height of the chain and the next nonce."""
         self._chain = self._chain or self._client.chain_id()
-        account = self._client.account(self._key.address)
+        try:
+            account = self._client.account(self._key.address)
+        except RefusedError as error:
+            if error.code == "not_found" and (found := self._client.chain_id()) != self._chain:
+                message = f"the nodes run another chain, {found[:12]}, and this sender signs for {self._chain[:12]}"
+                raise RefusedError(WRONG_CHAIN, message, "create a new client and sender for that chain") from None
+            raise
         # No proof covers the transactions that wait. A node keeps a limited number of them.
         next_nonce = min(account.next_nonce or 0, account.nonce + WAITING_MAX)
         self._next_nonce = max(self._next_nonce, account.nonce, next_nonce)
@@ -395,8 +404,8 @@ class Sender:
             return  # All were cancelled.
         node = self._client.nodes[self._turn % len(self._client.nodes)]
         statuses = self._submit_undecided(node)
-        if statuses[0].code == WRONG_KEY:
-            raise RefusedError(WRONG_KEY, statuses[0].message, statuses[0].help or "")
+        if statuses[0].code in (WRONG_KEY, WRONG_CHAIN):
+            raise RefusedError(statuses[0].code, statuses[0].message, statuses[0].help or "")
         self._unpaid_turns = self._unpaid_turns + 1 if statuses[0].code == UNPAID else 0
         if self._unpaid_turns >= len(self._client.nodes):
             self._unpaid_turns = 0
@@ -563,7 +572,9 @@ class Sender:
                 if status.height is not None:
                     return self._settle(node, submission, status)
                 if status.status == "pending" or status.code in ("nonce_taken", "expired", "future_nonce"):
-                    return  # For this node, the nonce is unused.
+                    # For this node, the nonce is unused.
+                    if not self._is_nonce_long_used(submission):
+                        return
             # A node may remember that one version replaced the others, and have pruned its block.
             is_certain |= all(status.code == "stale_nonce" and status.replaced_by not in own for status in statuses)
         if not is_certain and answered == len(self._client.nodes):
@@ -583,8 +594,16 @@ class Sender:
         self._read_account()
         submission.versions.clear()
         submission.may_be_held = False
+        submission.nonce_used_at = None
         with self._lock:
             self._new.appendleft(submission)
+
+    def _is_nonce_long_used(self, submission: Submission) -> bool:
+        """Whether the state has shown for some time that the nonce is used, so that each healthy node knows it."""
+        nonce = submission.versions[-1].nonce
+        if submission.nonce_used_at is None and self._client.account(self._key.address).nonce > nonce:
+            submission.nonce_used_at = time.monotonic()
+        return submission.nonce_used_at is not None and time.monotonic() > submission.nonce_used_at + CATCH_UP_SECONDS
 
     def _fill_gap(self, first: TransactionStatus) -> None:
         """Uses the nonces before the sender's own, if they stay missing. Another program took them for transactions

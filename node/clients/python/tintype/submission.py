@@ -17,8 +17,9 @@ Future = concurrent.futures.Future[TransactionStatus]
 
 SEND_AGAIN = "send it again with the same reference: the chain applies it only once"
 WRONG_KEY = "wrong_key"
+WRONG_CHAIN = "wrong_chain"
 # The codes with which a node refuses all that a sender may send.
-BARRED = (*DENIED, WRONG_KEY)
+BARRED = (*DENIED, WRONG_KEY, WRONG_CHAIN)
 
 
 @dataclass(eq=False)
@@ -40,6 +41,8 @@ class Submission:
     """Whether a caller has got its id with an error."""
     is_resumed: bool = False
     """Whether an earlier run has signed it. That run may have gone on with another nonce."""
+    nonce_used_at: float | None = None
+    """When the state first showed that its nonce is used, while a node denied that."""
     size: int = 0
     """About how many bytes its transaction has."""
     pending_at: dict[Node, TransactionStatus] = field(default_factory=dict)

@@ -2,10 +2,12 @@
 
 import json
 import re
-from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import AbstractContextManager, contextmanager, suppress
+from http.client import HTTPException
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from threading import Thread
+from typing import Any
 from urllib.error import HTTPError
 from urllib.request import Request
 
@@ -23,26 +25,31 @@ def without_paths(node: str, pattern: str) -> AbstractContextManager[str]:
 def proxy(node: str, answer: Callable[[str, bytes | None], tuple[int, bytes] | None]) -> Iterator[str]:
     """Yields the proxy's URL. `answer` gets the path and the body, and leaves the request to the node with `None`."""
 
-    def forward(path: str, sent: bytes | None) -> tuple[int, bytes]:
-        message = Request(node + path, sent, {"Content-Type": "application/json"})
+    def forward(path: str, sent: bytes | None, content_type: str) -> Any:
         try:
-            response = HTTP.open(message, timeout=TIMEOUT_SECONDS)
+            return HTTP.open(Request(node + path, sent, {"Content-Type": content_type}), timeout=TIMEOUT_SECONDS)
         except HTTPError as error:
-            response = error
-        with response:
-            return response.status, response.read()
+            return error
 
     class Handler(BaseHTTPRequestHandler):
         def do_POST(self) -> None:
             self.do_GET(self.rfile.read(int(self.headers["Content-Length"])))
 
         def do_GET(self, sent: bytes | None = None) -> None:
-            status, body = answer(self.path, sent) or forward(self.path, sent)
+            # If the node or the client is gone, the other one loses its connection.
+            with suppress(OSError, HTTPException):
+                if own := answer(self.path, sent):
+                    return self.reply(own[0], str(len(own[1])), [own[1]])
+                with forward(self.path, sent, self.headers.get("Content-Type", "application/json")) as response:
+                    self.reply(response.status, response.headers["Content-Length"], iter(response.read1, b""))
+
+        def reply(self, status: int, length: str | None, parts: Iterable[bytes]) -> None:
             self.send_response_only(status)
-            self.send_header("Content-Length", str(len(body)))
+            if length:
+                self.send_header("Content-Length", length)
             self.send_header("Connection", "close")
             self.end_headers()
-            self.wfile.write(body)
+            self.wfile.writelines(parts)
 
     with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         Thread(target=server.serve_forever, daemon=True).start()

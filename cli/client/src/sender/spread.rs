@@ -1,0 +1,102 @@
+//! Finds another node for a transaction that stays pending.
+//!
+//! A node that is cut off still accepts transactions, and on an idle chain it is not even behind.
+//! So the sender asks the other nodes about the transaction. A node gets the bytes only if gossip
+//! has not brought them, and at most once, so that an overloaded chain gets little further load.
+
+use super::{
+    nodes::SenderNodes,
+    outcome::{Verdict, is_verdict_on, may_be_committed_elsewhere},
+};
+use crate::{Client, paths};
+use api_types::{Account, TransactionAnswer, TransactionStatusKind};
+use ledger::{codec, transaction::SignedTransaction};
+use std::{
+    collections::BTreeSet,
+    time::{Duration, Instant},
+};
+
+/// How long another node may be silent.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+/// Gossip gets the time that the transaction needs at this rate.
+const SLOW_BYTES_PER_MS: u64 = 16;
+/// So many of the newest nodes are asked in one turn.
+const ASKED_NODES_MAX: usize = 8;
+
+pub(super) struct Spread<'a> {
+    signed: &'a SignedTransaction,
+    /// The URLs of the nodes that were given the transaction.
+    offered: BTreeSet<String>,
+    offered_at: Instant,
+}
+
+impl<'a> Spread<'a> {
+    pub fn new(signed: &'a SignedTransaction, first: &Client) -> Self {
+        Self {
+            signed,
+            offered: [first.url().to_owned()].into(),
+            offered_at: Instant::now(),
+        }
+    }
+
+    /// Returns the index and the answer of a node that has decided the transaction, or has just
+    /// accepted it.
+    pub fn better_node(&mut self, nodes: &SenderNodes<'_>) -> Option<(usize, Verdict)> {
+        let others = nodes.others().into_iter().take(ASKED_NODES_MAX);
+        let id = self.signed.id();
+        others.take_while(|_| nodes.has_time()).find_map(|index| {
+            let node = nodes.all[index].clone().with_deadline(nodes.deadline);
+            let path = paths::transaction(&id) + "?wait=0";
+            let answer = match node.get_within::<Verdict>(&path, ANSWER_TIMEOUT) {
+                Ok(known) if is_decided(&known) => known,
+                Err(error) if error.code == "not_found" => {
+                    let knows_gaps = error.details.contains_key("first_height_searched");
+                    self.offer(&node)
+                        .filter(|answer| is_useful(answer, knows_gaps))?
+                }
+                _ => return None,
+            };
+            is_verdict_on(&answer, &id).then_some((index, answer))
+        })
+    }
+
+    /// Returns the node's answer, unless the transaction is not due for this node.
+    fn offer(&mut self, node: &Client) -> Option<Verdict> {
+        let encoded = codec::encode(self.signed);
+        let on_link = Duration::from_millis(encoded.len() as u64 / SLOW_BYTES_PER_MS);
+        if self.offered.contains(node.url())
+            || self.offered_at.elapsed() < on_link
+            || !self.has_earlier_nonces(node)
+        {
+            return None;
+        }
+        self.offered.insert(node.url().to_owned());
+        let answers = node.upload(paths::TRANSACTIONS, &[hex::encode(encoded)], ANSWER_TIMEOUT);
+        self.offered_at = Instant::now();
+        let [answer]: [Verdict; 1] = answers.ok()?;
+        Some(answer)
+    }
+
+    /// Behind a backlog of its own account, the transaction gains nothing at another node.
+    fn has_earlier_nonces(&self, node: &Client) -> bool {
+        let transaction = &self.signed.transaction;
+        let path = paths::account(&transaction.account());
+        let account = || node.get_within::<Account>(&path, ANSWER_TIMEOUT);
+        !transaction.uses_nonce()
+            || account().is_ok_and(|found| found.next_nonce >= transaction.nonce)
+    }
+}
+
+/// A node that `knows_gaps` in its history says `stale_nonce` only if another transaction has used
+/// the nonce. That happens when the nonce came from a node that is cut off.
+fn is_useful(answer: &TransactionAnswer, knows_gaps: bool) -> bool {
+    let is_stale = answer.is_rejected() && answer.code.as_deref() == Some("stale_nonce");
+    answer.status == TransactionStatusKind::Pending
+        || is_decided(answer)
+        || is_stale && knows_gaps && answer.replaced_by.is_none()
+}
+
+/// Whether a block contains the transaction, or none ever will.
+fn is_decided(answer: &TransactionAnswer) -> bool {
+    answer.height.is_some() || answer.is_rejected() && !may_be_committed_elsewhere(answer)
+}

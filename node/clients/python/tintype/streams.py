@@ -1,0 +1,48 @@
+"""Reads an endless answer, and lets the reader act while it is quiet."""
+
+from __future__ import annotations
+
+import http.client
+import io
+import socket
+import time
+from collections.abc import Callable
+from contextlib import suppress
+from typing import Any
+
+# By default, an idle chain is never quiet for this long.
+QUIET_SECONDS = 1.5
+
+
+def stream_response(
+    seconds: float, on_quiet: Callable[[], None], sock: socket.socket, *arguments: Any, **options: Any
+) -> http.client.HTTPResponse:
+    """Makes a response that calls `on_quiet` after each `QUIET_SECONDS` without data, and fails after `seconds`."""
+    response = http.client.HTTPResponse(sock, *arguments, **options)
+    response.fp = io.BufferedReader(_StreamReader(response.fp.detach(), sock, seconds, on_quiet))
+    return response
+
+
+class _StreamReader(io.RawIOBase):
+    def __init__(self, file: io.RawIOBase, sock: socket.socket, seconds: float, on_quiet: Callable[[], None]) -> None:
+        # The file only keeps the socket open. It would refuse all reads after the first timeout.
+        self._file = file
+        self._socket = sock
+        self._seconds = seconds
+        self._on_quiet = on_quiet
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        deadline = time.monotonic() + self._seconds
+        while (left := deadline - time.monotonic()) > 0:
+            self._socket.settimeout(min(left, QUIET_SECONDS))
+            with suppress(TimeoutError):
+                return self._socket.recv_into(buffer)
+            self._on_quiet()
+        raise TimeoutError("timed out")
+
+    def close(self) -> None:
+        self._file.close()
+        super().close()
