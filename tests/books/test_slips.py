@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from bookkeeping import Books, address
 from harness.program import text_of
+from harness.proxy import without_paths
 
 REAL = "--reference-column reference"
 # A module with a memory and the empty method `run`.
@@ -93,8 +94,64 @@ class Slips(Books):
         for cells in ('"12",50', '12,"50"', "12.00,50", "12,2026", "12,3 chairs"):
             self.assertEqual(self.total(head + cells, "--unit USD"), 1200, cells)
 
+    def test_lists_that_release_0_1_4_paid_correctly(self):
+        for text, options, total in (
+            ("to,amount,id\nbob,1250,1", "", 1250),
+            ("to,amount,id\nbob,50,101", "", 50),
+            ("to,amount,memo\nbob,1250,17", "", 1250),
+            ("to,amount,fee,memo\nbob,1250,0,steel", "", 1250),
+            ("to,amount,id\nbob,12,1", "--unit USD", 1200),
+            ("to,currency,amount,month\nbob,USD,12.50,03\nbob,USD,99,03", "", 11150),
+            ("to,currency,amount,memo\nbob,USD,99,03\nbob,USD,12.50,03", "", 11150),
+            ("to,amount,currency,invoice_currency\nbob,12.50,USD,EUR", "", 1250),
+            ("to,amount,invoice_currency\nbob,12.50,EUR", "--unit USD", 1250),
+            ("to,amount,memo\nbob,1250,EUR", "", 1250),
+            ('{"to": "bob", "amount": 1250, "asset": "USD"}', "", 1250),
+        ):
+            with self.subTest(text):
+                self.assertEqual(self.total(text, options), total)
+
+    def test_a_refusal_or_a_warning_has_the_total_under_each_reading(self):
+        for text, options, totals in (
+            ("to,amount,memo\nbob,12,50\nbob,7,rent\nbob,1,500", "--unit USD", "20.00 USD .* 1,519.50 USD"),
+            ('to,amount,memo\nbob,"12,50"\nbob,7,25', "--unit USD", "19.50 USD .* 19.75 USD"),
+            ("to,amount,memo\nbob,12,50", "", "0.12 USD .* 12.50 USD .* --unit USD"),
+            ("to,amount,memo\nbob,1,500", "", "0.01 USD .* 15.00 USD"),
+            ("to;amount;unit\nbob;120;USD\nbob;5;USD", "", "1.25 USD .* 125.00 USD"),
+            ("to;amount;unit\nbob;120;cents", "--unit USD", "1.20 USD .* 120.00 USD"),
+            ('{"to": "bob", "amount": 990, "currency": "USD"}', "", "9.90 USD .* 990.00 USD"),
+        ):
+            self.assertRegex(self.refusal(text, options), f"the total is {totals}")
+        for text, options, totals in (
+            ("to,amount,id\nbob,12,50", "--unit USD", "12.00 USD .* 12.50 USD"),
+            ('{"to": "bob", "amount": 1250, "asset": "USD"}', "", "12.50 USD .* 1,250.00 USD"),
+        ):
+            [warning] = self.pay(text, f"--label tried --dry-run {options}")["summary"]["warnings"]
+            self.assertRegex(warning, f"the total is {totals}")
+
+    def test_two_suppliers_may_use_one_invoice_number(self):
+        first, second = address("first supplier"), address("second supplier")
+        sent = self.program(f"tx transfer alice {first} 5 --reference 1001")
+        text = f"to,amount,reference\n{second},7,1001"
+        self.assert_has(self.pay(text, f"--label strict {REAL}", 3), failed=1)
+        with without_paths(self.program.url("testnet/node0"), sent["id"]) as pruned:
+            [row] = self.pay(text, f"--label unknown --node {pruned}", 3)["results"]
+        self.assertIn("cannot be determined", row["message"])
+        paid = self.pay(f"{text}\n{first},6,1001", "--label suppliers", 3)
+        self.assertEqual([row["code"] or row["status"] for row in paid["results"]], ["done", "reference_used"])
+        self.assertRegex(paid["summary"]["warnings"][-1], "row 1: .* the recipient differs")
+        self.assertEqual((self.balance(first), self.balance(second)), (5, 7))
+
+        # Release 0.1.5 failed such a row, and advised paying it by itself.
+        space = f"labels-{self.address_of('alice'):.32}"
+        marker = json.loads(self.program(f"query record {space} list/suppliers")["value"])
+        del marker["reading"]["compares_recipients"]
+        self.program.write("marker.json", marker)
+        self.program(f"tx put {space} list/begun --value-file marker.json")
+        self.assert_has(self.pay(f"{text}\n{first},6,1001", "--label begun", 3), failed=2)
+
     def test_a_currency_in_another_column(self):
-        for column, cell in (("unit", "USD"), ("Währung", "usd"), ("memo", "$"), ("in", "Dollars")):
+        for column, cell in (("unit", "USD"), ("Währung", "usd"), ("unit", "$"), ("cur", "Dollars")):
             text = f"to;amount;{column}\nbob;120;{cell}"
             self.assertIn("--unit USD", self.refusal(text))
             self.assertEqual((self.total(text, "--unit USD"), self.total(text, "--trust-columns")), (12000, 120))

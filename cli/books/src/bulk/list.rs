@@ -37,6 +37,10 @@ pub(super) struct ListReading {
     /// Whether a row fails if its reference was applied. Release `672a7a2` paid such rows.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub checks_references: bool,
+    /// Whether such a row is paid if the reference went to another recipient. Release `82478d4`
+    /// failed it, and advised paying it by itself, so its lists must not pay it later.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub compares_recipients: bool,
     /// The column whose texts are sent as references.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reference_column: Option<String>,
@@ -50,6 +54,8 @@ pub(super) enum ReferenceUse {
     Reported,
     /// A row fails if its reference is applied.
     Checked,
+    /// The same, unless the transaction with that reference has paid only other accounts.
+    CheckedByRecipient,
     Sent,
 }
 

@@ -130,9 +130,11 @@ impl PaymentRules<'_> {
         })?;
         list.warnings.extend(amounts.warnings()?);
         let checks_references = begun.is_none_or(|it| it.checks_references);
+        let compares_recipients = begun.is_none_or(|it| it.compares_recipients);
         list.references = match reference_column {
             Some(_) => ReferenceUse::Sent,
             None if !has_references || !self.sends_memos => ReferenceUse::Absent,
+            None if checks_references && compares_recipients => ReferenceUse::CheckedByRecipient,
             None if checks_references => ReferenceUse::Checked,
             None => ReferenceUse::Reported,
         };
@@ -160,6 +162,7 @@ impl PaymentRules<'_> {
             sends_memos,
             columns,
             checks_references,
+            compares_recipients,
             reference_column: reference_column.map(str::to_owned),
         });
         Ok(list)

@@ -1,9 +1,10 @@
 //! Compares the references of rows with those that the payer has applied.
 //!
 //! A transaction has at most one reference. So a list normally sends none, and only refuses the
-//! rows whose references are applied when it is checked. On request, each row is instead the very
-//! transaction that `tx transfer --reference` makes. The reference then takes the place of the
-//! marker, and each of the two commands recognises the other's payment as a repeat.
+//! rows whose references were applied for the same recipient: two suppliers can both have an
+//! invoice 1001. On request, each row is instead the very transaction that `tx transfer --reference`
+//! makes. The reference then takes the place of the marker, and each of the two commands recognises
+//! the other's payment as a repeat.
 
 use super::{
     Bulk, GROUP_ROWS,
@@ -11,16 +12,16 @@ use super::{
     markers::get_account,
     targets::Targets,
 };
-use client::{Client, Error, Result, api};
+use client::{Client, Error, ErrorKind, Result, api, paths};
 use ledger::{
     codec,
-    meaning::{Meaning, Reason},
+    meaning::{Meaning, Reason, use_programs},
     reference::{self, AppliedReference},
     state::entries::{Key, Record},
     transaction::Operation,
     units::Height,
 };
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// So many rows are in memory, and share the pages of a lookup.
 const LOOKUP_ROWS_MAX: usize = 50_000;
@@ -28,8 +29,33 @@ const LOOKUP_ROWS_MAX: usize = 50_000;
 /// The open rows whose references belong to other transactions.
 #[derive(Default)]
 pub(super) struct Collisions {
-    count: usize,
-    first: Option<String>,
+    /// For each reason, the message about the first row, and the number of rows.
+    rows: BTreeMap<CollisionKind, (String, usize)>,
+    /// The URLs of the nodes that did not answer a lookup. Asking again would cost each row a timeout.
+    silent: BTreeSet<String>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum CollisionKind {
+    Refused,
+    UnknownRecipient,
+    OtherRecipient,
+    BegunByOldRelease,
+}
+
+impl CollisionKind {
+    const fn effect(self) -> &'static str {
+        match self {
+            Self::Refused => "not paid",
+            Self::UnknownRecipient => {
+                "not paid, unless a later run finds out that the recipient differs"
+            }
+            Self::OtherRecipient => "paid, because the recipient differs",
+            Self::BegunByOldRelease => {
+                "paid all the same, because an earlier release has begun this list"
+            }
+        }
+    }
 }
 
 impl Bulk<'_> {
@@ -45,10 +71,10 @@ impl Bulk<'_> {
             .collect()
     }
 
-    /// Settles all rows whose references are applied. Returns a warning about the collisions.
-    pub(super) fn check_references(&mut self, node: &Client) -> Result<Option<String>> {
+    /// Settles all rows whose references are applied. Returns warnings about the collisions.
+    pub(super) fn check_references(&mut self, node: &Client) -> Result<Vec<String>> {
         if self.list.references == ReferenceUse::Absent {
-            return Ok(None);
+            return Ok(Vec::new());
         }
         // A check that is repeated with another node must count the same rows again.
         for group in &mut self.groups {
@@ -66,15 +92,10 @@ impl Bulk<'_> {
                 &mut collisions,
             )?;
         }
-        let effect = if self.list.references == ReferenceUse::Reported {
-            "paid all the same, because an earlier release has begun this list"
-        } else {
-            "not paid"
-        };
-        let count = collisions.count;
-        Ok(collisions
-            .first
-            .map(|first| format!("{first}; such rows ({count} in all) are {effect}")))
+        let warnings = collisions.rows.into_iter().map(|(kind, (first, count))| {
+            format!("{first}; such rows ({count} in all) are {}", kind.effect())
+        });
+        Ok(warnings.collect())
     }
 
     /// Marks each open row whose reference is applied as done or failed. Rows come with their index.
@@ -134,15 +155,71 @@ impl Bulk<'_> {
             if is_sent {
                 message.push_str(", which has another recipient, amount or memo");
             }
-            collisions.count += 1;
-            collisions
-                .first
-                .get_or_insert_with(|| format!("row {}: {message}", index + 1));
-            if self.list.references != ReferenceUse::Reported {
+            let kind = match self.list.references {
+                ReferenceUse::Reported => CollisionKind::BegunByOldRelease,
+                ReferenceUse::CheckedByRecipient => {
+                    self.compare_recipients(node, row, &applied, &mut collisions.silent)
+                }
+                _ => CollisionKind::Refused,
+            };
+            if kind == CollisionKind::UnknownRecipient {
+                message.push_str(", whose recipient cannot be determined");
+            }
+            let first = || (format!("row {}: {message}", index + 1), 0);
+            collisions.rows.entry(kind).or_insert_with(first).1 += 1;
+            if matches!(
+                kind,
+                CollisionKind::Refused | CollisionKind::UnknownRecipient
+            ) {
                 self.fail_row(index, Reason::REFERENCE_ERROR_CODE, &message);
             }
         }
         Ok(())
+    }
+
+    /// The id of the applied transaction is proven, so no node can lie about its recipients.
+    fn compare_recipients(
+        &self,
+        node: &Client,
+        row: &ListRow,
+        applied: &AppliedReference,
+        silent: &mut BTreeSet<String>,
+    ) -> CollisionKind {
+        if applied.operations_hash == reference::operations_hash(&self.with_reference(row)) {
+            return CollisionKind::Refused;
+        }
+        let others = self
+            .payer
+            .nodes
+            .iter()
+            .filter(|other| other.url() != node.url());
+        let found = std::iter::once(node).chain(others).find_map(|node| {
+            if silent.contains(node.url()) {
+                return None;
+            }
+            let answer = node.get::<api::TransactionAnswer>(&paths::transaction(&applied.id));
+            if answer
+                .as_ref()
+                .is_err_and(|error| error.kind == ErrorKind::Unreachable)
+            {
+                silent.insert(node.url().to_owned());
+            }
+            let content = answer.ok()?.content?;
+            content.signed().filter(|_| content.belongs_to(&applied.id))
+        });
+        let recipient = |operation: &Operation| operation.meaning().payment().map(|(to, _)| to);
+        match found.map(|signed| signed.transaction.operations) {
+            Some(all)
+                if all
+                    .iter()
+                    .any(|one| recipient(one) == recipient(&row.operation)) =>
+            {
+                CollisionKind::Refused
+            }
+            // A program may have passed the money on.
+            Some(all) if !use_programs(&all) => CollisionKind::OtherRecipient,
+            _ => CollisionKind::UnknownRecipient,
+        }
     }
 
     /// Whether a row has failed because another transaction has its reference.

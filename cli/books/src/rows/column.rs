@@ -3,7 +3,8 @@
 use super::{
     Cell, Row, RowFile, RowPlace, amount,
     currencies::{CURRENCY_COLUMNS, can_mean, code_of, split_currency},
-    invalid, other_cells,
+    invalid,
+    other_readings::{OtherReadings, ReadAmount},
 };
 use client::{Error, Result};
 use ledger::{currency::Unit, units::Amount};
@@ -28,8 +29,7 @@ pub struct AmountColumn<'a> {
     has_json_number: bool,
     /// Whether other cells may cast doubt on an amount.
     checks_other_cells: bool,
-    /// The first comma that may group digits, on a chain without decimals.
-    comma_warning: Option<String>,
+    other_readings: OtherReadings<'a>,
 }
 
 impl<'a> AmountColumn<'a> {
@@ -59,7 +59,7 @@ impl<'a> AmountColumn<'a> {
             shows_unit: false,
             has_json_number: false,
             checks_other_cells: true,
-            comma_warning: None,
+            other_readings: OtherReadings::new(unit),
         })
     }
 
@@ -98,18 +98,9 @@ impl<'a> AmountColumn<'a> {
             .help("write all amounts of the file in one way"));
         }
         self.refuse_second_currency(row)?;
-        if self.checks_other_cells {
-            // In `1.234,50`, the point only seems to begin a fraction.
-            if matches!(decimal.fraction.len(), 0 | 3) {
-                self.check_comma(row, number)?;
-            }
-            if let Some(of_chain) = self.unit {
-                other_cells::check_currency(row, of_chain, unit.is_some())?;
-            }
-        }
         self.shows_unit |= !(decimal.fraction.is_empty() && in_cell.is_empty());
         self.has_json_number |= row.is_json(name);
-        match (unit, self.unit) {
+        let amount = match (unit, self.unit) {
             (Some(unit), _) => {
                 decimal.exact(decimal.whole).map_err(wrong)?;
                 unit.amount(decimal.whole, decimal.fraction.trim_end_matches('0'))
@@ -125,7 +116,16 @@ impl<'a> AmountColumn<'a> {
                     .help("decimals need a unit: `tintype tx unit` gives a chain one, and `genesis` and `testnet` take --unit"),
                 _ => wrong(why),
             }),
-        }
+        }?;
+        let read = ReadAmount {
+            column: name,
+            number,
+            amount,
+            is_in_unit: unit.is_some(),
+            mark: self.mark.map(|(mark, _)| mark),
+        };
+        self.other_readings.add(row, &read);
+        Ok(amount)
     }
 
     fn unreadable(&self, row: &Row<'_>, why: &str) -> Error {
@@ -141,31 +141,21 @@ impl<'a> AmountColumn<'a> {
         error.help(format!("write each amount like {number} {}", unit.symbol()))
     }
 
-    fn check_comma(&mut self, row: &Row<'_>, number: &str) -> Result {
-        if self.unit.is_some_and(|unit| unit.decimals() > 0) {
-            return other_cells::check_comma(row, self.name, number, self.unit);
-        }
-        if self.comma_warning.is_none()
-            && let Err(doubt) = other_cells::check_comma(row, self.name, number, self.unit)
-        {
-            self.comma_warning = Some(format!("{}; it is read as the second", doubt.message));
-        }
-        Ok(())
-    }
-
     /// After the last row: warnings if the amounts may be meant otherwise than they were read.
     ///
     /// # Errors
-    /// For whole numbers in JSON beside a currency, which is how payment services write cents.
+    /// If that is likely. For example, payment services write cents as whole numbers in JSON beside
+    /// a currency.
     pub fn warnings(self) -> Result<Vec<String>> {
-        Ok(self
-            .scale_warning()?
-            .into_iter()
-            .chain(self.comma_warning)
-            .collect())
+        let mut warnings = Vec::from_iter(self.scale_warning()?);
+        if self.checks_other_cells {
+            warnings.extend(self.other_readings.warnings()?);
+        }
+        Ok(warnings)
     }
 
     fn scale_warning(&self) -> Result<Option<String>> {
+        let totals = self.other_readings.totals_by_scale();
         let Some((symbol, _)) = self
             .currency
             .as_ref()
@@ -174,9 +164,8 @@ impl<'a> AmountColumn<'a> {
             let unit = self.unit.filter(|unit| unit.decimals() > 0);
             return Ok(unit.map(|unit| {
                 format!(
-                    "the amounts have no unit, so 120 is read as {0}; a file in whole {1} needs \
-                 a column `currency`, or `tx pay` --unit {1}",
-                    unit.show(120),
+                    "the amounts have no unit: {totals}. The first reading applies; the second \
+                     needs a column `currency`, or `tx pay` --unit {}",
                     unit.symbol()
                 )
             }));
@@ -189,8 +178,8 @@ impl<'a> AmountColumn<'a> {
         match (self.is_in_unit || self.shows_unit || unit.decimals() == 0, self.has_json_number) {
             (true, _) => Ok(None),
             (false, false) => Ok(Some(format!("no amount has decimals, and all are read as whole {symbol}"))),
-            (false, true) => Err(invalid(format_args!("the amount 1250 beside a currency can mean 1250 {symbol} or {}", unit.show(1250)))
-                .help(format!("for the first, write 1250.0, or give `tx pay` --unit {symbol}; for the second, remove the currency"))),
+            (false, true) => Err(invalid(format_args!("whole numbers beside a currency can mean two things: {totals}"))
+                .help(format!("for the first total, remove the currency; for the second, write the amounts with decimals, or give `tx pay` --unit {symbol}"))),
         }
     }
 

@@ -73,7 +73,7 @@ pub(super) fn may_be_currency(text: &str) -> bool {
             .any(|code| code.eq_ignore_ascii_case(text))
 }
 
-pub(super) fn is_in_currency_name(c: char) -> bool {
+fn is_in_currency_name(c: char) -> bool {
     c.is_ascii_alphabetic() || SIGN_CHARACTERS.contains(&c)
 }
 

@@ -9,7 +9,7 @@ mod currencies;
 mod delimited;
 mod encoding;
 mod json;
-mod other_cells;
+mod other_readings;
 #[cfg(test)]
 mod tests;
 
