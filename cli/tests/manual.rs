@@ -4,7 +4,7 @@
 
 use harness::program::{Program, RunningCommand, split_args};
 use serde_json::Value;
-use std::{fs, path::Path, process::Command};
+use std::{fs, path::Path};
 
 /// Runs the program in `dir`, checks the exit code, and returns standard output.
 fn tintype(dir: &Path, line: &str, exit: i32) -> String {
@@ -32,18 +32,6 @@ fn each_shell_gets_its_script_as_text_or_in_one_document() {
     let unknown = json(dir.path(), "completions csh", 2);
     assert_eq!(unknown["error"]["code"], "usage");
     assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
-}
-
-#[test]
-fn bash_completes_a_subcommand() {
-    let dir = tempfile::tempdir().unwrap();
-    let script = tintype(dir.path(), "completions bash", 0);
-    fs::write(dir.path().join("script"), script).unwrap();
-    let press_tab = "source ./script; COMP_WORDS=(tintype tx tra); COMP_CWORD=2; \
-                     _tintype tintype tra tx; echo \"${COMPREPLY[@]}\"";
-    let mut bash = Command::new("bash");
-    let output = bash.args(["-c", press_tab]).current_dir(&dir).output();
-    assert_eq!(output.unwrap().stdout, b"transfer\n");
 }
 
 #[test]

@@ -92,6 +92,9 @@ class Folders(Remedies):
         program("testnet down")
         program("testnet --detach")
         self.assertRegex(program("query account bob", 4)["error"]["message"], r"until about \d{4}-")
+        error = program("verify chain", 4)["error"]
+        self.assertRegex(f"{error['code']}: {error['message']}", "unverified: all certificates are valid, but .* clock")
+        self.assert_has(program("verify chain --height 1"), verified=True)
         eventually("only waiting is advised", lambda: kinds(program("status", 1)) == ["wait_for_time"])
         self.assertIn("query --unverified", program("doctor", 1)["remedies"][0]["action"])
         program("tx transfer alice bob 2")
@@ -120,6 +123,46 @@ class Networks(Remedies):
         net.kill("d")
         eventually("a has lost the connection", lambda: program.status("a")["peers"] == 2)
         self.assert_fails("verify roots --dir a", 5, "unreachable")
+
+    def test_a_rotation_on_a_private_chain_does_not_readmit_the_old_key(self):
+        program, net = self.program, self.network({"paris": 10, "bern": 1})
+        net.commit("paris", *net.payments("alice", 1))
+        program("status --wait 60 --dir paris")
+        program("tx network private --dir paris")
+        # The second key is not in the genesis, and not where the manual creates it.
+        for name in ("next", "third"):
+            new = program(f"keys add {name} --dir bern")["public_key"]
+            program(f"tx validator replace bern {new} --yes --dir paris")
+            eventually("bern is refused", lambda: "is private" in str(program.status("bern")["problems"]))
+            for command in ("status", "doctor"):
+                answer, done = program(f"{command} --dir bern", 1), program.execute(f"{command} --dir bern")
+                text = (done.stdout + done.stderr).decode()
+                self.assertNotIn("member add", f"{answer} {text}")
+                remedy = answer["remedies"][0]
+                self.assertEqual(remedy["kind"], "switch_key")
+                for part in ("action", "condition", "how", "command"):
+                    self.assertIn(remedy[part], text)
+            self.follow(net, "bern", f"KEY_FILE=bern/keys/third; {remedy['command']}")
+            program("status --wait 60 --dir bern")
+            self.assert_has(program.status("bern"), public_key=new, voting=True)
+            (program.folder / "bern/keys/retired").unlink()
+        self.assertEqual(program("query members --dir paris")["members"], [])
+
+    def test_doctor_accepts_a_peer_that_has_moved(self):
+        program, net = self.program, self.network({"stays": 10, "moves": 1})
+        [with_id] = program.status("moves")["p2p"]
+        old = with_id.partition("/p2p/")[0]
+
+        def peer_checks():
+            return [one["ok"] for one in program.run("doctor --dir stays")[1]["checks"] if old in one["what"]]
+
+        net.stop("moves")
+        program.configure("stays", f'"{old}"', f'"{old}", "{with_id}"')
+        eventually("the peer is missed", lambda: peer_checks() == [False, False])
+        program.configure("moves", old, f"/ip4/127.0.0.1/tcp/{program.reserve_ports()}")
+        net.start("moves")
+        program("status --wait 60 --dir stays")
+        self.assertEqual(peer_checks(), [True, True])
 
     def test_a_copied_folder_names_the_shared_key(self):
         program, net = self.program, self.network({"e": 1, "member": 0})

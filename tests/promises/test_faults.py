@@ -5,6 +5,7 @@ Delays and rates are only checked as lower bounds, which no slow machine can bre
 
 import shutil
 import time
+from functools import partial
 
 from harness.program import eventually, fetch, request, text_of
 from harness.scene import Scene
@@ -35,6 +36,29 @@ class BreakableTestnet(Scene):
 
     def test_a_healthy_start_has_no_faults_and_no_remedies(self):
         self.assert_has(self.started, faults=[], remedies=[])
+        self.assertEqual([node["ready"] for node in self.started["nodes"]], [True] * 4)
+
+    def test_the_next_command_sees_the_effect_at_any_node(self):
+        program = self.program
+
+        def run_to_the_end(before, line):
+            """On a very slow machine, the command may give up waiting, and says so."""
+            program(f"testnet {before}")
+            height = program("tx transfer alice carol 1 --node node0")["height"]
+            done = program.execute(f"testnet {line}")
+            return done.returncode == 0 and b"has not caught up" not in done.stderr and height
+
+        for before, line in (
+            ("link node3 --delay 300ms", "fund dave 5"),
+            ("pause node3", "resume node3"),
+            ("heal", "restart node3"),
+        ):
+            with self.subTest(line):
+                height = eventually(f"`{line}` has waited for all nodes", partial(run_to_the_end, before, line))
+                late = program("query account dave --node node3")
+                self.assertGreaterEqual(late["height"], height)
+                self.assertEqual(late["balance"], program("query account dave --node node0")["balance"])
+                self.assert_has(self.status("node3"), ready=True)
 
     def test_an_even_split_stalls_the_chain_through_restarts_until_it_heals(self):
         program = self.program

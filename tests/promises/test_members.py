@@ -52,6 +52,8 @@ class Members(Scene):
         removed = program(f"tx member remove {key} --dir closed")
         self.assertEqual(removed["cut_off"], [key])
         self.await_refusal("guest")
+        [remedy] = program.status("guest")["remedies"]
+        self.assertRegex(f"{remedy['condition']}; {remedy['risk']}", "not removed .* on purpose; anyone")
         paid = program("tx transfer alice bob 1 --dir closed")["height"]
         self.assertLess(program.status("guest")["height"], paid)
 

@@ -21,6 +21,7 @@ use std::{
 
 /// With `:?`, a shell refuses the whole line if the variable is not set.
 const REMOTE_FOLDER: &str = "\"${TINTYPE_DIR:?}\"";
+const NEW_KEY: &str = "\"${KEY_FILE:?}\"";
 const MOVE_AWAY: &str = ". Move this folder's content to a folder of the node's user on \
                          persistent storage, and set OLD to that";
 
@@ -36,6 +37,8 @@ pub struct Advice {
     pub host: &'static str,
     /// For a POSIX shell. `None` if the cause is outside of Tintype.
     pub command: Option<String>,
+    /// Where to run the command, and what to do first, such as stopping the node.
+    pub how: Option<String>,
 }
 
 /// How commands name a node's folder.
@@ -107,8 +110,12 @@ impl NodePlace {
             (Kind::AddMember | Kind::RemoveMember | Kind::StartValidators, _) => "validators",
             _ => "node",
         };
+        let command = self.command(&remedy);
         Advice {
-            command: self.command(&remedy),
+            how: command
+                .as_ref()
+                .map(|line| how_to_run(remedy.kind, host, line)),
+            command,
             remedy,
             node: node.to_owned(),
             host,
@@ -176,6 +183,14 @@ impl NodePlace {
                 }
                 _ => "tintype testnet heal".into(),
             },
+            Kind::SwitchKey => {
+                let new = self.next_key().unwrap_or_else(|| NEW_KEY.into());
+                // Unlike `mv`, `ln` does not overwrite a key that was retired earlier.
+                format!(
+                    "ls {new} >/dev/null && mkdir -p {dir}/keys && ln {dir}/key {dir}/keys/retired \
+                     && mv {new} {dir}/key && {restart}"
+                )
+            }
             Kind::Start => start,
             Kind::Resume => self.control("resume").or_else(|| self.continue_process())?,
             Kind::Restart => restart,
@@ -207,6 +222,15 @@ impl NodePlace {
             Kind::Restore => self.restore(&remedy.validators)?,
             _ => return None,
         })
+    }
+
+    /// The file in which the manual's steps for a rotation create the new key.
+    fn next_key(&self) -> Option<String> {
+        let (Self::Testnet(_, dir) | Self::Folder(dir)) = self else {
+            return None;
+        };
+        let file = dir.path().join("keys/next");
+        file.is_file().then(|| quoted_path(&file))
     }
 
     fn continue_process(&self) -> Option<String> {
@@ -271,32 +295,9 @@ impl NodePlace {
 impl Advice {
     /// The action, and then the condition, the command and the risk, as far as there are any.
     pub fn lines(&self) -> Vec<String> {
-        let restarts = [Kind::Restart, Kind::Repair, Kind::Resync, Kind::VoteFrom];
-        let is_own_process = self
-            .command
-            .iter()
-            .any(|line| line.contains("tintype node"));
-        let command = self.command.as_deref().unwrap_or_default();
-        let takes_over_key = self.remedy.kind == Kind::JoinNewChain && command.contains("--key");
-        let run = match self.host {
-            _ if self.remedy.kind == Kind::Heal => "run",
-            _ if is_own_process && restarts.contains(&self.remedy.kind) || takes_over_key => {
-                "stop the node, and run on its host"
-            }
-            "signer" if self.remedy.kind != Kind::StartSigner => {
-                "stop the signer, and run with its usual options"
-            }
-            "signer" => "run on its signer's host, with the usual options",
-            "validators" => "run on the validators' hosts",
-            _ => "run on its host",
-        };
-        let mut run = run.to_owned();
-        if command.contains(REMOTE_FOLDER) {
-            run += ", with TINTYPE_DIR set to its folder";
-        }
         let parts = [
             ("only if", &self.remedy.condition),
-            (&run, &self.command),
+            (self.how.as_deref().unwrap_or_default(), &self.command),
             ("risk", &self.remedy.risk),
         ];
         let parts = parts.into_iter();
@@ -306,6 +307,27 @@ impl Advice {
             .chain(parts)
             .collect()
     }
+}
+
+fn how_to_run(kind: Kind, host: &str, command: &str) -> String {
+    let restarts =
+        kind != Kind::Start && kind != Kind::FromBackup && command.contains("tintype node");
+    let takes_over_key = kind == Kind::JoinNewChain && command.contains("--key");
+    let mut how = String::from(match host {
+        _ if kind == Kind::Heal => "run",
+        _ if restarts || takes_over_key => "stop the node, and run on its host",
+        "signer" if kind != Kind::StartSigner => "stop the signer, and run with its usual options",
+        "signer" => "run on its signer's host, with the usual options",
+        "validators" => "run on the validators' hosts",
+        _ => "run on its host",
+    });
+    if command.contains(REMOTE_FOLDER) {
+        how += ", with TINTYPE_DIR set to its folder";
+    }
+    if command.contains(NEW_KEY) {
+        how += ", with KEY_FILE set to the new key's file";
+    }
+    how
 }
 
 /// The remedies of several nodes, in the order in which to try them. What all validators must do

@@ -1,5 +1,6 @@
 //! Starts a testnet, and waits for its first block.
 
+use super::settle::settle;
 use crate::{
     failure::{Failure, Result},
     nodes::{
@@ -13,7 +14,7 @@ use std::time::{Duration, Instant};
 /// How long the first block may take with a small initial state. See [`process::with_genesis_time`].
 pub const FIRST_BLOCK_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Starts the nodes of an existing testnet in the background, and waits until one is ready.
+/// Starts the nodes of an existing testnet in the background, and waits until they are ready.
 ///
 /// # Errors
 /// If a node does not start, or no block is committed in time.
@@ -23,7 +24,8 @@ pub fn start_in_background(context: &Context, testnet: &Testnet) -> Result {
     let never = || false;
     launch::start(context.out, testnet, &members, None, &never)?;
     let mut poller = Poller::new(testnet)?;
-    first_block(&mut poller, testnet, FIRST_BLOCK_TIMEOUT, &never).map(drop)
+    first_block(&mut poller, testnet, FIRST_BLOCK_TIMEOUT, &never)?;
+    settle(context.out, testnet, &members).map(drop)
 }
 
 /// Waits until a node that is ready has a new block. Before that, nodes refuse transactions.

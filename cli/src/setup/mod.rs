@@ -7,3 +7,4 @@ pub mod invitation_line;
 pub mod new_node;
 pub mod saved_key;
 pub mod settings;
+pub mod settle;

@@ -6,10 +6,12 @@ use std::{
     collections::BTreeSet,
     fs::File,
     net::{Ipv4Addr, TcpListener},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 pub const FIRST_PORT: u16 = 26_000;
+const RELEASE_TIMEOUT: Duration = Duration::from_millis(300);
+const RELEASE_POLL: Duration = Duration::from_millis(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ports {
@@ -35,6 +37,21 @@ impl Ports {
 /// Whether this port of the loopback interface is free.
 pub fn is_free(port: u16) -> bool {
     TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok()
+}
+
+/// Waits a moment for `count` pairs from `base` on. After `rm -r testnet`, the old nodes hold their
+/// ports until they have noticed.
+pub fn wait_for_release(count: usize, base: u16) {
+    let deadline = Instant::now() + RELEASE_TIMEOUT;
+    for pair in (base..u16::MAX)
+        .step_by(2)
+        .filter_map(Ports::from)
+        .take(count)
+    {
+        while !pair.are_free() && Instant::now() < deadline {
+            std::thread::sleep(RELEASE_POLL);
+        }
+    }
 }
 
 /// Holds off other launchers of this user while ports are chosen and bound. Without this, two testnets that start at the same time choose

@@ -15,7 +15,8 @@ use serde::{Deserialize, Serialize};
 #[non_exhaustive]
 pub enum RemedyKind {
     // The released kinds keep their numbers, which begin at 0.
-    Heal = -6,
+    SwitchKey = -7,
+    Heal,
     SwitchFolder,
     FinishJoin,
     StopCopy,
@@ -159,6 +160,8 @@ RemedyKind::JoinNewChain => "the chain was restored or replaced, and this node i
             }
             RemedyKind::Reconnect => "a peer of it runs, or can be started".into(),
             RemedyKind::Rejoin => "no other node runs with this key".into(),
+            RemedyKind::SwitchKey => "the validator's key was replaced, and no other node runs with the new one".into(),
+            RemedyKind::AddMember => "the node's operator confirms this key, and the validators have not removed or replaced it on purpose".into(),
             RemedyKind::RemoveMember => "that key has leaked, or should lose read access".into(),
             RemedyKind::Resync => "a restart has not helped".into(),
             RemedyKind::AcceptHole => "no node that has these blocks will come back".into(),
@@ -172,6 +175,10 @@ RemedyKind::JoinNewChain => "the chain was restored or replaced, and this node i
 impl RemedyKind {
     const fn action(self) -> &'static str {
         match self {
+            Self::SwitchKey => {
+                "Restart the node with the validator's new key, and do not readmit the old one. A \
+                 removed validator that should still read the chain joins again with a new key"
+            }
             Self::Heal => "End the partition and the limits on the testnet's links",
             Self::SwitchFolder => {
                 "Keep this node stopped, and run the folder of the restored chain instead. If you \
@@ -245,6 +252,7 @@ impl RemedyKind {
                 "the blocks up to the damaged one must be downloaded again, or the node's \
                  history will have a gap"
             }
+            Self::AddMember => "anyone who has this key can read the whole chain",
             Self::AcceptHole => "the node serves no block up to the damaged one",
             Self::Resync => "blocks that no peer has are no longer served",
             Self::VoteFrom | Self::SignerVoteFrom => {

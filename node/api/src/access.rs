@@ -163,9 +163,8 @@ fn check_key(api: &Api, (token, arrived): (KeyToken, TimestampMs)) -> Result<(),
         let key = token.sender.to_bech32();
         (
             format!("this node does not know {key} as a validator or a member"),
-            format!(
-                "unless it is only behind, the validators admit the key with `tintype tx member add {key}`"
-            ),
+            // The key may be a retired one, which must not be admitted again.
+            "unless this node is only behind, ask its operator for a token, or follow the remedies of `tintype status` on the requesting host".into(),
         )
     } else if config.identity.is_none_or(|(_, own)| own != token.receiver) {
         let help = "check the name and the URL; `tintype status` shows those of the nodes";

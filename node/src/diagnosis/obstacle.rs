@@ -17,6 +17,8 @@ pub struct Observations {
     pub other_chain: bool,
     /// This node's key, if a peer has recently refused it because the chain is private.
     pub refused_key: Option<PublicKey>,
+    /// Whether the refused key has ever been a validator's, as far as this node knows.
+    pub was_validator_key: bool,
     /// Why this host cannot dial any of the node's peers.
     pub undialable: Option<String>,
     /// Whether this node belongs to a testnet that the user has partitioned.
@@ -50,11 +52,18 @@ impl Observations {
 /// Why the node cannot follow the chain, if a reason is known.
 pub fn obstacle(observed: &Observations) -> Option<String> {
     if let Some(key) = observed.refused_key.filter(|_| observed.is_shut_out()) {
-        return Some(format!(
-            "the network is private, and this node is no member: the validators admit it with \
-             `tintype tx member add {}`",
-            key.to_bech32()
-        ));
+        let key = key.to_bech32();
+        return Some(if observed.was_validator_key {
+            format!(
+                "the network is private, and its peers refuse the validator key {key}: unless they \
+                 are behind, the key was replaced or removed"
+            )
+        } else {
+            format!(
+                "the network is private, and this node is no member: unless they removed its key \
+                 on purpose, the validators admit it with `tintype tx member add {key}`"
+            )
+        });
     }
     if observed.has_peers_of_other_chain() {
         return Some(

@@ -50,7 +50,9 @@ impl Diagnosis {
             || node.stalled_height.is_some()
             || node.lost_blocks.is_some()
             || node.not_voting.is_some() && node.is_stalled;
-        if network.is_shut_out() {
+        if network.is_shut_out() && network.was_validator_key {
+            self.advise(Kind::SwitchKey);
+        } else if network.is_shut_out() {
             self.advise(Kind::AddMember);
         } else if obstacle.is_some() {
             if network.undialable.is_some() {

@@ -91,7 +91,7 @@ fn a_stopped_node_is_told_to_start_only_if_it_can() {
 #[test]
 fn each_situation_of_a_running_node_has_its_problem_and_remedies() {
     assert_eq!(diagnose(&running(|_| ())), Diagnosis::default());
-    let table: [Situation; 13] = [
+    let table: [Situation; 14] = [
         (
             |node| {
                 cut_off(node);
@@ -143,6 +143,15 @@ fn each_situation_of_a_running_node_has_its_problem_and_remedies() {
             },
             "no member",
             &[AddMember],
+        ),
+        (
+            |node| {
+                cut_off(node);
+                node.network.refused_key = Some(KEY);
+                node.network.was_validator_key = true;
+            },
+            "replaced or removed",
+            &[SwitchKey],
         ),
         (
             |node| {

@@ -13,7 +13,7 @@ use sha2::{Digest, Sha256};
 use std::{
     fs::{self, File},
     io,
-    os::unix::fs::FileExt,
+    os::unix::fs::{FileExt, MetadataExt},
     path::{Path, PathBuf},
 };
 
@@ -56,7 +56,12 @@ impl GuardFile {
         let offset = self.sequence % 2 * SLOT_BYTES as u64;
         let slot = encode(self.sequence, guard)?;
         self.file.write_all_at(&slot, offset)?;
-        self.file.sync_data()
+        self.file.sync_data()?;
+        // The next start would not know what was signed.
+        if self.file.metadata()?.nlink() == 0 {
+            return Err(io::Error::other("the guard's file was deleted"));
+        }
+        Ok(())
     }
 }
 

@@ -1,27 +1,29 @@
-//! Copied and moved folders, and restarts right after `kill -9`, on both paths of `node::platform`.
+//! Copied and moved folders, and restarts right after `kill -9`.
+//!
+//! The gate runs these tests again on the portable path of `node::platform`, which needs `ps`.
 
 use crate::{
     by_hand::Background,
     net::Testnet,
     process::send_signal,
     program::{number, split_args, text},
+    wait::eventually,
 };
 use node::{config::NodeDir, platform::PORTABLE};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use std::{fs, path::Path, process::Command};
 
-/// Runs commands on one folder, on the portable path or the system's own.
+/// Runs commands on one folder.
 struct User<'a> {
     net: &'a Testnet,
-    is_portable: bool,
 }
 
 impl User<'_> {
     fn command(&self, line: &str) -> Command {
         let mut command = self.net.command(&split_args(line));
         command.arg("--json");
-        command.envs(self.is_portable.then_some((PORTABLE, "1")));
+        command.envs(std::env::var_os(PORTABLE).map(|value| (PORTABLE, value)));
         command
     }
 
@@ -69,17 +71,8 @@ fn copy(from: &Path, to: &Path) {
 fn a_copy_neither_controls_nor_joins_its_original() {
     let net = Testnet::up_with("--validators 1");
     let second = Testnet::empty();
-    let user = |net| User {
-        net,
-        is_portable: true,
-    };
-    let (original, copied) = (
-        user(&net),
-        User {
-            is_portable: false,
-            ..user(&second)
-        },
-    );
+    let original = User { net: &net };
+    let copied = User { net: &second };
     original.ok("testnet add");
     original.ok("testnet stop node1");
     // Its files stand still while they are copied.
@@ -88,14 +81,12 @@ fn a_copy_neither_controls_nor_joins_its_original() {
     copy(net.dir(), second.dir());
     original.ok("testnet resume node0");
     let pids = original.nodes("pid");
-    for copied in [&copied, &user(&second)] {
-        assert_eq!(copied.nodes("state"), ["stopped", "stopped"]);
-        assert_eq!(copied.ok("testnet down")["stopped"], json!([]));
-        for verb in ["kill", "stop", "pause", "resume"] {
-            copied.fails(&format!("testnet {verb} node0"), "not_running");
-        }
-        copied.fails("tx transfer alice bob 1", "unreachable");
+    assert_eq!(copied.nodes("state"), ["stopped", "stopped"]);
+    assert_eq!(copied.ok("testnet down")["stopped"], json!([]));
+    for verb in ["kill", "stop", "pause", "resume"] {
+        copied.fails(&format!("testnet {verb} node0"), "not_running");
     }
+    copied.fails("tx transfer alice bob 1", "unreachable");
 
     // A peer outside the copy could connect the two.
     let node1 = NodeDir::new(second.dir().join("node1"));
@@ -143,40 +134,43 @@ fn nodes_belong_to_their_folder_when_it_moves() {
 }
 
 #[test]
+fn nodes_exit_when_their_folder_is_deleted() {
+    let net = Testnet::up_with("--validators 2");
+    let processes = net.processes();
+    // A node may create a file while its folder is being deleted.
+    eventually("the folder is gone", || {
+        fs::remove_dir_all(net.dir()).map_err(|error| error.to_string())
+    });
+    net.wait_for_exit(&processes);
+}
+
+#[test]
 fn a_node_starts_right_after_an_outside_kill() {
     let net = Testnet::up_with("--validators 1");
     let dir = NodeDir::new(net.dir().join("node0"));
     let http = dir.running().unwrap().http;
-    for is_portable in [false, true] {
-        let user = User {
-            net: &net,
-            is_portable,
-        };
-        for line in ["testnet start node0", "testnet --detach"] {
-            user.kill_from_outside();
-            user.ok(line);
-        }
-        let old = dir.process().unwrap();
-        let mut command = user.command("node");
-        command.env("TINTYPE_DIR", dir.path());
-        old.signal(Signal::KILL).unwrap();
-        let by_hand = Background::start(&mut command, dir.log_file());
-        by_hand.wait_for("running http");
-        assert_eq!(dir.running().unwrap().pid, by_hand.child.id());
-        assert_eq!(user.ok("testnet down")["stopped"], json!(["node0"]));
-        user.ok("testnet start node0");
-        assert_eq!(dir.running().unwrap().http, http);
+    let user = User { net: &net };
+    for line in ["testnet start node0", "testnet --detach"] {
+        user.kill_from_outside();
+        user.ok(line);
     }
+    let old = dir.process().unwrap();
+    let mut command = user.command("node");
+    command.env("TINTYPE_DIR", dir.path());
+    old.signal(Signal::KILL).unwrap();
+    let by_hand = Background::start(&mut command, dir.log_file());
+    by_hand.wait_for("running http");
+    assert_eq!(dir.running().unwrap().pid, by_hand.child.id());
+    assert_eq!(user.ok("testnet down")["stopped"], json!(["node0"]));
+    user.ok("testnet start node0");
+    assert_eq!(dir.running().unwrap().http, http);
     net.fails("testnet start node0", 1, "already_running");
 }
 
 #[test]
 fn watchers_follow_a_testnet_that_is_loaded_or_replaced() {
     let net = Testnet::up_with("--validators 1");
-    let user = User {
-        net: &net,
-        is_portable: true,
-    };
+    let user = User { net: &net };
     let status = user.start_in_background("testnet status --watch");
     let log = user.start_in_background("testnet logs node0 --follow");
     status.wait_for("running");

@@ -237,7 +237,7 @@ fn visit_peers(
     let on_event = |event| match event {
         BootstrapEvent::Refused => {
             let note = format!(
-                "The chain is private. To admit {name}, more than two thirds of its validators run:\n\n  tintype tx member add {}\n\nWaiting for their approval.",
+                "The chain is private. To admit {name}, more than two thirds of its validators run:\n\n  tintype tx member add {}\n\nThey should not admit a key that they removed or replaced on purpose. Waiting for their approval.",
                 key.to_bech32()
             );
             bar.suspend(|| out.note(&note));

@@ -17,6 +17,7 @@ use crate::{
         interrupt::{self, UnfinishedWork},
         sync_bar::{progress_bar, update_bar},
     },
+    setup::settle::settle,
     testnet::{Member, Testnet, create, launch, separates},
 };
 use clap::{Args, ValueEnum};
@@ -40,6 +41,7 @@ use std::time::{Duration, Instant};
 const FOLLOW_TIMEOUT_S: u64 = 600;
 const POLL_INTERVAL: Duration = Duration::from_millis(40);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
+const ACCOUNT_TIMEOUT: Duration = Duration::from_secs(10);
 const APPROVAL_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Debug, Args)]
@@ -159,7 +161,7 @@ pub(super) fn other_nodes(context: &Context, testnet: &Testnet, name: &str) -> R
 
 /// Shows a synced node, how it got its state, and the testnet.
 pub(super) fn show_synced(context: &Context, testnet: &Testnet, name: &str) -> Result {
-    let status = Poller::new(testnet)?.poll()?;
+    let status = settle(context.out, testnet, &[testnet.member(name)?])?;
     let node = status.nodes.iter().find(|node| node.name == name);
     let origin = node.and_then(|node| node.origin.as_ref());
     let summary = origin.map(|origin| sync_summary(name, origin));
@@ -288,7 +290,7 @@ fn create_account(context: &Context, member: &Member, others: &[Client]) {
     if let (Some(client), Ok(key)) = (best_client(others.to_vec()), key) {
         let (to, amount) = (key.address(), Amount(0));
         let operations = [Operation::Transfer { to, amount }, Operation::TakeSnapshot];
-        let _ = fund::send_as_faucet(context, &client, &operations, None);
+        let _ = fund::send_as_faucet(context, &client, &operations, Some(ACCOUNT_TIMEOUT));
     }
 }
 

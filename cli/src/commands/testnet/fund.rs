@@ -8,6 +8,7 @@ use crate::{
         sender::{Options, sender},
     },
     sending::review::{Consent, Review},
+    setup::settle::settle,
     testnet::create::FAUCET,
     text::transaction::text,
 };
@@ -51,6 +52,10 @@ pub fn run(context: &Context, args: &FundArgs) -> Result {
     }
     .run(&transfer)?;
     let answer = send_as_faucet(context, &client, &transfer, Some(COMMIT_TIMEOUT))?;
+    // The money is paid, so nothing may fail the command now.
+    if let Ok(testnet) = context.testnet() {
+        let _ = settle(context.out, &testnet, &[]);
+    }
     context
         .out
         .result(&findings.beside(&answer), || text(&answer));

@@ -3,6 +3,7 @@
 use crate::{
     failure::{Failure, Result},
     nodes::{context::Context, remedies::NodePlace},
+    setup::settle::settle,
     testnet::{
         Member, launch, not_running,
         process::{self, ProcessState},
@@ -63,6 +64,7 @@ pub(super) fn start(context: &Context, args: &StartArgs) -> Result {
     launch::start_one(context.out, &testnet, &member).map_err(|failure| {
         NodePlace::in_testnet(&member.dir).explain_by_folder(&member.name, failure)
     })?;
+    settle(context.out, &testnet, std::slice::from_ref(&member))?;
     print_state(context, &member, "running");
     Ok(())
 }
@@ -106,6 +108,13 @@ fn send_signal(context: &Context, args: &NameArgs, signal: Signal, wanted: Proce
             );
         }
         std::thread::sleep(Duration::from_millis(10));
+    }
+    if wanted == ProcessState::Running {
+        settle(
+            context.out,
+            &context.testnet()?,
+            std::slice::from_ref(&member),
+        )?;
     }
     print_state(context, &member, &state);
     Ok(())

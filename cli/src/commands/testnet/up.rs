@@ -14,6 +14,7 @@ use crate::{
     setup::{
         accounts_file,
         first_block::{FIRST_BLOCK_TIMEOUT, first_block},
+        settle::settle,
     },
     testnet::{
         Member, Testnet,
@@ -21,7 +22,7 @@ use crate::{
         fork::{fork_plan, fork_text},
         launch::{self, explorer_address},
         lock::LauncherLock,
-        network_config, process, twin,
+        network_config, ports, process, twin,
     },
 };
 use clap::Args;
@@ -129,6 +130,7 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
     };
     let signals = StopSignals::listen()?;
     if !testnet.genesis_file().exists() {
+        ports::wait_for_release(plan.count()?, plan.base_port.unwrap_or(ports::FIRST_PORT));
         // Checked before creating the folder or writing a lock file into somebody else's.
         create::needs_creation(&testnet, &plan)?;
     }
@@ -168,7 +170,8 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
         let footer = "Press Ctrl-C to stop all nodes. Run other commands in another terminal";
         let is_over = || {
             children.reap();
-            is_interrupted()
+            // The nodes of a deleted testnet exit by themselves.
+            is_interrupted() || !testnet.lock_file().exists()
         };
         view::watch(context.out, &mut poller, footer, is_over)
     };
@@ -306,8 +309,9 @@ fn show_first_block(
     limit: Duration,
     is_interrupted: &dyn Fn() -> bool,
 ) -> Result {
-    let status = first_block(poller, &context.testnet()?, limit, is_interrupted)?;
-    let status = &status;
+    let testnet = context.testnet()?;
+    first_block(poller, &testnet, limit, is_interrupted)?;
+    let status = &settle(context.out, &testnet, &testnet.members()?)?;
     let text = || view::render_for(context.out, status);
     context.out.result(&Started { status, undone }, text);
     Ok(())

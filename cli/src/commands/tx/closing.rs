@@ -58,7 +58,14 @@ pub fn check_closing(
     for key in &closing.cut_off {
         let who = names.show_key(key);
         let key = key.to_bech32();
-        let note = format!("{who} will be cut off; `tintype tx member add {key}` admits it");
+        let mut note = format!("{who} will be cut off");
+        // On a private chain, cutting it off is the purpose of the change.
+        if !was_private {
+            note += &format!(
+                "; if you know this node and it should keep reading the chain, \
+                 `tintype tx member add {key}` admits it"
+            );
+        }
         context.out.note(&note);
     }
     for who in closing.too_old.iter().map(|key| names.show_key(key)) {

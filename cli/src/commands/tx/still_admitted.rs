@@ -62,10 +62,9 @@ pub fn check(
             let remedy = Remedy::with_key(RemedyKind::RemoveMember, key);
             let advice = place.advice(&name, remedy);
             out.note(&format!(
-                "warning: the old node of {name} is still a member, so its key gets every block. \
-                 To end that, the validators also run `{}`, each with the --dir, --node and \
-                 --from of its approval",
-                advice.command.as_deref().unwrap_or_default()
+                "warning: the old node of {name} is still a member. {}. Each validator adds the \
+                 --dir, --node and --from of its approval",
+                advice.lines().join("; ")
             ));
             remedies.push(advice);
         }

@@ -14,8 +14,8 @@ use ::node::{
 use ledger::store::StoreError;
 use std::time::Duration;
 
-/// How often a node checks that no other folder has taken the place of its own.
-const FOLDER_CHECK_INTERVAL: Duration = Duration::from_millis(200);
+/// How often a node checks that its folder was neither deleted nor replaced.
+const FOLDER_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Locks a folder, and prepares it for the start of its node.
 pub fn claim_folder(dir: &NodeDir, once: &OnceArgs) -> Checked<()> {
@@ -64,7 +64,7 @@ pub fn set_blocks_aside(dir: &NodeDir) -> Result {
     Ok(())
 }
 
-/// Marks this process as the folder's node until it ends. Ends it if the folder is replaced.
+/// Marks this process as the folder's node until it ends. Ends it if the folder is gone.
 fn lock_folder(dir: &NodeDir) -> Result {
     let path = dir.path().to_owned();
     let lock = match ProcessLock::acquire(dir) {
@@ -74,11 +74,17 @@ fn lock_folder(dir: &NodeDir) -> Result {
     };
     let lock = lock.map_err(|message| Failure::failed("node_failed", message))?;
     spawn("folder-lock", move || {
-        while !lock.is_folder_replaced() {
+        let why = loop {
+            if lock.is_deleted() {
+                break "this node's folder or its process.lock was deleted";
+            }
+            if lock.is_folder_replaced() {
+                break "another folder has taken the place of this node's folder";
+            }
             std::thread::sleep(FOLDER_CHECK_INTERVAL);
-        }
-        tracing::error!("stopping: another folder has taken the place of this node's folder");
-        // A graceful stop would write into the other folder. A node survives a crash at any time.
+        };
+        tracing::error!("stopping: {why}");
+        // A graceful stop would write to the folder's path. A node survives a crash at any time.
         std::process::exit(i32::from(Exit::Failed as u8));
     })
 }

@@ -32,7 +32,7 @@ pub struct Plan {
 }
 
 impl Plan {
-    pub(super) fn count(&self) -> Result<usize> {
+    pub fn count(&self) -> Result<usize> {
         let count = self.validators.unwrap_or(VALIDATORS);
         if (1..=VALIDATORS_MAX).contains(&count) {
             return Ok(count);

@@ -175,7 +175,11 @@ async fn a_key_counts_only_for_its_receiver_its_chain_and_its_time() {
         &node_key(2).public_key().to_string(),
     );
     for (admits, token, why) in [
-        (true, key_token(3, 1, CHAIN, 0), "tx member add"),
+        (
+            true,
+            key_token(3, 1, CHAIN, 0),
+            "the remedies of `tintype status`",
+        ),
         (true, key_token(2, 3, CHAIN, 0), "for another node"),
         (
             true,

@@ -41,7 +41,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 /// handle of the file, so the holder must not ask [`NodeDir::process`] about its own folder.
 #[derive(Debug)]
 pub struct ProcessLock {
-    _file: File,
+    file: File,
     /// While it is open, no other folder gets its inode.
     folder: File,
     path: PathBuf,
@@ -74,10 +74,16 @@ impl ProcessLock {
         file.write_all_at(bytes, 0)?;
         file.set_len(bytes.len() as u64)?;
         Ok(Some(Self {
-            _file: file,
+            file,
             folder: File::open(&path)?,
             path,
         }))
+    }
+
+    /// Whether the folder or its content was deleted. The folder itself can outlast `rm -r`, because
+    /// a running node creates new files in it.
+    pub fn is_deleted(&self) -> bool {
+        self.file.metadata().is_ok_and(|lock| lock.nlink() == 0)
     }
 
     /// Whether another folder has taken the place of the locked one. The node opens files by their

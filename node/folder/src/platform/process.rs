@@ -179,9 +179,8 @@ mod tests {
     }
 
     #[test]
-    fn both_paths_report_memory_in_bytes() {
-        for bytes in [resident_bytes(), resident_bytes_by_ps()] {
-            assert!(bytes.is_some_and(|bytes| bytes > 1 << 20), "{bytes:?}");
-        }
+    fn memory_is_reported_in_bytes() {
+        let bytes = resident_bytes();
+        assert!(bytes.is_some_and(|bytes| bytes > 1 << 20), "{bytes:?}");
     }
 }

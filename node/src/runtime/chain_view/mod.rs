@@ -273,6 +273,12 @@ impl ChainView {
         self.validator_sets.get(hash)
     }
 
+    /// Whether any validator set that this node knows contains the key. Reads their files.
+    pub fn has_had_validator(&self, key: &PublicKey) -> bool {
+        let mut sets = self.validator_sets.all();
+        sets.any(|set| set.get(&key.address()).is_some())
+    }
+
     /// Stores the validator sets of a state. If they have changed, returns the validators as peers.
     pub fn record_validators(&self, state: &State) -> Option<Vec<Peer>> {
         self.validator_sets.record(state)

@@ -95,6 +95,12 @@ impl ValidatorSetStore {
         self.dir.join(hash.to_string())
     }
 
+    pub fn all(&self) -> impl Iterator<Item = ValidatorSet> {
+        let files = std::fs::read_dir(&self.dir).into_iter().flatten().flatten();
+        let stored = files.filter_map(|file| self.get(&file.file_name().to_str()?.parse().ok()?));
+        std::iter::once(self.genesis.clone()).chain(stored)
+    }
+
     pub fn get(&self, hash: &ValidatorSetHash) -> Option<ValidatorSet> {
         if self.genesis.hash() == *hash {
             return Some(self.genesis.clone());

@@ -117,13 +117,15 @@ impl Health<'_> {
             && !replica.is_downloading()
             && chain.stalled().is_some();
         let is_own = |validator: &Validator| validator.public_key == id.public_key;
+        let refused_key = network.is_refused().then_some(id.node_key);
         Observations {
             waited: diagnostics.elapsed(),
             peers: network.peers().len(),
             had_peer: diagnostics.had_peer(),
             had_connection: network.metrics().connections_opened > 0,
             other_chain: diagnostics.met_other_chain() || network.is_refused_by_other_chain(),
-            refused_key: network.is_refused().then_some(id.node_key),
+            refused_key,
+            was_validator_key: refused_key.is_some_and(|key| chain.has_had_validator(&key)),
             undialable: if diagnostics.had_peer() {
                 None
             } else {

@@ -127,3 +127,11 @@ fn the_file_keeps_a_full_guard_and_damage_never_goes_unnoticed() {
     std::fs::write(path, bytes).unwrap();
     assert_eq!(open().1.floor, None);
 }
+
+#[test]
+fn a_guard_cannot_be_saved_in_a_deleted_folder() {
+    let dir = tempfile::tempdir().unwrap();
+    let (mut file, _) = GuardFile::open(dir.path(), ChainId([3; 32])).unwrap();
+    dir.close().unwrap();
+    assert!(file.save(&known()).is_err());
+}

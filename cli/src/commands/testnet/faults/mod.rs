@@ -12,6 +12,7 @@ use crate::{
         context::Context,
         status::{NetworkStatus, NodeStatus, Poller, State},
     },
+    setup::settle::settle,
     testnet::{Testnet, lock, separates},
 };
 use clap::{ArgGroup, Args};
@@ -120,6 +121,7 @@ pub(super) fn heal(context: &Context) -> Result {
     let testnet = context.testnet()?;
     let lock = lock::lock_testnet(&testnet)?;
     let was_partitioned = testnet.partition().is_some();
+    let had_faults = testnet.faults().is_ok_and(|faults| !faults.is_empty());
     let mut status = apply(&testnet, &[])?;
     drop(lock);
     if was_partitioned {
@@ -135,7 +137,11 @@ pub(super) fn heal(context: &Context) -> Result {
         if !all_resumed(&status) {
             let note = "not all nodes have a new block yet; see `tintype testnet status`";
             context.out.note(note);
+        } else {
+            status = settle(context.out, &testnet, &testnet.members()?)?;
         }
+    } else if had_faults {
+        status = settle(context.out, &testnet, &[])?;
     }
     print_faults(context, &status.faults);
     for fault in &status.faults {

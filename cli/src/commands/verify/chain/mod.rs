@@ -287,7 +287,25 @@ fn follow_chain<'a>(
         kept_by.insert(block.header.height, client);
         Some(block)
     };
-    let followed = follow_across_gaps(trusted, target, clock, |h| Ok(fetch(h)?.1), or_later);
+    let time = target.header.time;
+    let followed = follow_across_gaps(
+        trusted.clone(),
+        target,
+        clock,
+        |h| Ok(fetch(h)?.1),
+        or_later,
+    );
+    if let Err(error @ FollowError::FromFuture { .. }) = &followed {
+        // The time is checked before the signatures, so it could hide a forgery.
+        follow_chain(nodes, trusted, height, &Clock::TIMELESS)?;
+        let message = format!("all certificates are valid, but {error}");
+        return Err(
+            Failure::new(Exit::Disagreement, "unverified", message).help(format!(
+                "check this host's clock. If it is right, the validators' clocks were ahead: wait \
+             until about {time}, or verify up to an earlier --height"
+            )),
+        );
+    }
     senders.append(&mut kept_by);
     let followed = followed.map_err(|error: FollowError<Failure>| match error {
         FollowError::Fetch { source, .. } if source.exit == Exit::Disagreement => source,
@@ -308,9 +326,7 @@ fn follow_chain<'a>(
         .help("trust a newer block with --trust HEIGHT:HASH, or allow older ones with --trusting-period"),
         error => {
             let invalid_height = match error {
-                FollowError::Light { height, .. } | FollowError::FromFuture { height, .. } => {
-                    height
-                }
+                FollowError::Light { height, .. } => height,
                 _ => height,
             };
             let sender = senders.get(&invalid_height).copied().unwrap_or(first);

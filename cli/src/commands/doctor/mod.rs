@@ -2,6 +2,8 @@
 //!
 //! It lists the facts behind the diagnosis that `tintype status` shows, and also dials each peer.
 
+mod peers;
+
 use crate::{
     failure::{Failure, Result},
     nodes::{
@@ -13,22 +15,17 @@ use crate::{
         status::{NodeStatus, Poller, State},
     },
     output::table::{table, visible},
-    testnet::{Member, Testnet, create::now, network_config, saved::last_block},
+    testnet::{Member, Testnet, create::now, saved::last_block},
 };
 use ledger::{hash::ChainId, protocol::Rules, state::long::is_large};
 use node::config::NodeDir;
 use serde::Serialize;
 use serde_json::json;
 use snapshot::store::Inspector;
-use std::{
-    net::{TcpStream, ToSocketAddrs},
-    path::Path,
-    time::Duration,
-};
+use std::path::Path;
 
 /// Earliest plausible time in Unix seconds: the start of 2025.
 const CLOCK_MIN_S: u64 = 1_735_689_600;
-const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Debug, Serialize)]
 struct Check {
@@ -202,19 +199,8 @@ fn check_node(
     node.problems
         .retain(|problem| faults.iter().all(|fault| fault.message != *problem));
     checks.extend(answer_checks(member, &node));
-    let peers = member.dir.config().map(|config| config.p2p.peers);
-    // A `/dnsaddr` is a list of peers. The node logs it if it cannot read one.
-    for peer in peers
-        .iter()
-        .flatten()
-        .filter(|peer| !peer.starts_with("/dnsaddr/"))
-    {
-        let address = peer.split("/p2p/").next().unwrap_or(peer);
-        checks.push(Check::of(
-            member,
-            &format!("peer {address}"),
-            check_peer(peer),
-        ));
+    for (address, found) in peers::check_all(member) {
+        checks.push(Check::of(member, &format!("peer {address}"), found));
     }
     node.remedies
 }
@@ -239,19 +225,4 @@ fn answer_checks(member: &Member, node: &NodeStatus) -> Vec<Check> {
         checks.push(Check::of(member, "problems", Err((problem, String::new()))));
     }
     checks
-}
-
-fn check_peer(peer: &str) -> Finding {
-    let failed = |found: &str, help: &str| Err((found.to_owned(), help.to_owned()));
-    let Some(host) = peer.split('/').nth(2) else {
-        return failed("invalid address", "fix it in tintype.toml");
-    };
-    let address = network_config::tcp_port(peer).map(|port| (host, port));
-    let resolved = address.and_then(|a| a.to_socket_addrs().ok()?.next());
-    let help = "check that the peer is running and its address is correct";
-    match resolved.map(|a| TcpStream::connect_timeout(&a, DIAL_TIMEOUT)) {
-        Some(Ok(_)) => Ok("reachable".into()),
-        Some(Err(e)) => failed(&e.to_string(), help),
-        None => failed("unknown host", "fix the address in tintype.toml"),
-    }
 }

@@ -1,0 +1,99 @@
+//! Waits until all nodes of a testnet show what a command has done, so that the next command sees
+//! it whichever node it asks.
+
+use crate::{
+    failure::Result,
+    nodes::status::{NetworkStatus, NodeStatus, Poller, State},
+    output::Output,
+    testnet::{Member, Testnet, separates},
+};
+use client::api::Partition;
+use ledger::units::Height;
+use std::time::{Duration, Instant};
+
+/// The command has done its work, so a node that needs longer only causes a note.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_millis(30);
+
+/// Waits until the nodes have the newest block, and those that were just `started` take part in the
+/// chain. It does not wait for what a fault or a missing quorum prevents.
+pub fn settle(out: Output, testnet: &Testnet, started: &[Member]) -> Result<NetworkStatus> {
+    let deadline = Instant::now() + SETTLE_TIMEOUT;
+    let mut poller = Poller::new(testnet)?;
+    let mut status = poller.poll()?;
+    let configs = started.iter().flat_map(|member| member.dir.config());
+    let idle_ms = configs
+        .map(|config| config.timing.idle_block_interval_ms)
+        .max();
+    let goal = SettledTestnet {
+        height: status.nodes.iter().filter_map(|node| node.height).max(),
+        started,
+        partition: testnet.partition().unwrap_or_default(),
+        expects_blocks: idle_ms.is_some_and(|ms| Duration::from_millis(ms) < SETTLE_TIMEOUT / 3),
+    };
+    while let Some(late) = status.nodes.iter().find(|node| goal.awaits(node, &status)) {
+        if Instant::now() >= deadline {
+            let name = &late.name;
+            out.note(&format!(
+                "{name} has not caught up yet; see `tintype testnet status`"
+            ));
+            break;
+        }
+        std::thread::sleep(POLL_INTERVAL);
+        status = poller.poll()?;
+    }
+    Ok(status)
+}
+
+struct SettledTestnet<'a> {
+    height: Option<Height>,
+    started: &'a [Member],
+    partition: Partition,
+    /// A started node is ready only after a new block, which an idle chain may not make for hours.
+    expects_blocks: bool,
+}
+
+impl SettledTestnet<'_> {
+    fn awaits(&self, node: &NodeStatus, status: &NetworkStatus) -> bool {
+        let is_started = self.started.iter().any(|member| member.name == node.name);
+        if node.state == State::Unreachable {
+            return is_started;
+        }
+        if !executes_blocks(node) || !self.reaches_most_validators(node, status) {
+            return false;
+        }
+        if node.height < self.height {
+            return is_started || node.ready;
+        }
+        self.expects_blocks && (!node.ready || is_started && is_missed(node, status))
+    }
+
+    /// Voting power is ignored: it is equal in most testnets, and a mistake only changes the wait.
+    fn reaches_most_validators(&self, node: &NodeStatus, status: &NetworkStatus) -> bool {
+        let validators = status.nodes.iter().filter(|other| other.validator);
+        let reached = validators.clone().filter(|other| {
+            executes_blocks(other) && !separates(&self.partition, &node.name, &other.name)
+        });
+        3 * reached.count() > 2 * validators.count()
+    }
+}
+
+fn executes_blocks(node: &NodeStatus) -> bool {
+    node.state == State::Running && node.alarm.is_none() && node.spaces.is_empty()
+}
+
+/// Whether a synced node still reports this validator as absent or diverged.
+fn is_missed(node: &NodeStatus, status: &NetworkStatus) -> bool {
+    let has_diverged_node = status.nodes.iter().any(|other| other.alarm.is_some());
+    let reports_it = |other: &NodeStatus| {
+        let mut absent = other.absence.absent_validators.iter().flatten();
+        absent.any(|one| Some(one.public_key) == node.public_key)
+            || !has_diverged_node && other.open_dispute().is_some()
+    };
+    node.validator
+        && status
+            .nodes
+            .iter()
+            .filter(|other| other.ready)
+            .any(reports_it)
+}
