@@ -13,14 +13,17 @@ from pathlib import Path
 
 from harness.openapi import routes
 from harness.program import RELEASES, Program, fetch, request, sandbox
-from tour import VOLATILE, Interface, Tour
+from tour import WITH_REMEDY, Interface, Tour
 
 FILE = "interface.json"
 DECLARATIONS_FILE = "declarations.tar.xz"
 TYPES = "node/clients/javascript/types"
 # In a1a4e2f, only unit tests called the function that returned this code.
 UNREACHABLE_CODES = {"other_block"}
-INSIDE_VOLATILE = re.compile(rf"\.({'|'.join(VOLATILE)})[.:=\[]")
+# Nodes that have just started may or may not have a remedy, and a reporter.
+JUST_STARTED = re.compile(r"exit 0: testnet (--detach|add|resync)")
+IF_PRESENT = re.compile(r"\.remedies\[\].*|\.reported_by:.*")
+REMEDY_KINDS = "kinds of remedies"
 
 
 def observe(binary: Path, source: Path) -> Interface:
@@ -33,6 +36,7 @@ def observe(binary: Path, source: Path) -> Interface:
         tour.end()
         program("init --dir configured")
         seen["configuration"] = set(configuration_keys(program))
+    seen[REMEDY_KINDS] = remedy_kinds(source)
     return seen | tour.seen | commands(binary) | clients(source) | {"error codes": error_codes(source)}
 
 
@@ -74,6 +78,13 @@ def error_codes(source: Path) -> set[str]:
     return codes - UNREACHABLE_CODES
 
 
+def remedy_kinds(source: Path) -> set[str]:
+    """Reads them from the source, like the error codes."""
+    text = (source / "node/api-types/src/remedies.rs").read_text().partition("pub enum RemedyKind {")[2]
+    variants = re.findall(r"^    ([A-Z]\w+)", text.partition("}")[0], re.MULTILINE)
+    return {re.sub(r"\B(?=[A-Z])", "_", variant).lower() for variant in variants}
+
+
 def clients(source: Path) -> Interface:
     found: Interface = {}
     for language, runner, script in (("python", sys.executable, "names.py"), ("javascript", "node", "names.mjs")):
@@ -94,11 +105,16 @@ def save(interface: Interface, file: Path) -> None:
 
 
 def load(release: Path) -> Interface:
-    """Leaves out the contents of answers' fields that were found to depend on timing after the recording."""
+    """A field that a starting testnet happened to have is looked for where it does not depend on timing."""
     recorded = {subject: set(names) for subject, names in json.loads((release / FILE).read_text()).items()}
-    for subject, names in recorded.items():
-        if subject.startswith(("exit ", "GET ")):
-            names -= {name for name in names if INSIDE_VOLATILE.search(name)}
+    for subject in list(filter(JUST_STARTED.match, recorded)):
+        for found in list(filter(None, map(IF_PRESENT.search, recorded[subject]))):
+            recorded[subject].remove(found.string)
+            if kind := found[0].partition(".kind=")[2]:
+                recorded.setdefault(REMEDY_KINDS, set()).add(kind)
+            else:
+                name = found.string if "--detach" in subject else f".nodes[]{found.string}"
+                recorded.setdefault(WITH_REMEDY, set()).add(name)
     return recorded
 
 

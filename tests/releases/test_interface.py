@@ -7,7 +7,7 @@ import unittest
 from pathlib import Path
 
 import interface
-from harness.program import ROOT, binary, releases
+from harness.program import LAST_RELEASE, RELEASES, ROOT, binary, releases
 from tour import ACCESS, BOOKS, PROGRAMS, REFERENCES, fields
 
 
@@ -48,6 +48,13 @@ class Interface(unittest.TestCase):
                 self.assertIn(
                     f"{subject}: {name}", interface.lost(old, others | {subject: self.today[subject] - {name}})
                 )
+
+    def test_the_loss_of_a_remedys_field_or_of_the_reporter_is_noticed(self):
+        for release in ("672a7a2", LAST_RELEASE):
+            old = interface.load(RELEASES / release)
+            for name in (".remedies:array", ".nodes[].remedies[].where:string", ".reported_by:string", "wait"):
+                without = {subject: names - {name} for subject, names in self.today.items()}
+                self.assertTrue(any(loss.endswith(name) for loss in interface.lost(old, without)), (release, name))
 
     def test_a_changed_field_is_noticed(self):
         old = {"answer": set(fields({"nodes": [{"height": 1}]}))}

@@ -20,7 +20,9 @@ Interface = dict[str, set[str]]
 
 # What these fields hold depends on timing.
 VOLATILE = {"sync", "problems", "alarm", "stands_still_seconds", "votes_included", "in_flight", "missing", "samples"}
-VOLATILE |= {"absent_validators", "fault_tolerance", "remedies", "reported_by"}
+VOLATILE |= {"absent_validators", "fault_tolerance"}
+# The answer of `status` while one node is stopped, which has a remedy for certain.
+WITH_REMEDY = "status with a stopped node"
 TYPES = {dict: "object", list: "array", str: "string", bool: "boolean", int: "number", float: "number"}
 HISTORY_PAGE = 20
 
@@ -279,7 +281,10 @@ class Tour:
         self.steps(REFERENCES)
         (program.folder / "passphrase.txt").write_text("only for this tour\n")
         self.steps(ACCESS)
-        self.steps(OPERATING)
+        before, stop, after = OPERATING.partition("testnet stop node2\n")
+        self.steps(before + stop)
+        self.read_remedy()
+        self.steps(after)
         program("init --dir empty")
         program.write("empty/genesis.json", program.read("testnet/genesis.json"))
         self.steps("snapshot import state.tintype empty")
@@ -288,6 +293,14 @@ class Tour:
         self.steps("1 node --dir solo\nsnapshot take --dir solo")
         program.configure("solo", "keep = 3", "keep = 1000")
         self.steps("doctor --dir solo")
+
+    def read_remedy(self) -> None:
+        def settled() -> Any:
+            answer = self.program("status", 1)
+            return [one["kind"] for one in answer["remedies"]] == ["start"] and answer["reported_by"] and answer
+
+        names = fields(eventually("only a start is advised", settled))
+        self.seen[WITH_REMEDY] = {name for name in names if ".remedies" in name or ".reported_by" in name}
 
     def steps(self, text: str) -> None:
         for wanted, line, name in re.findall(r"^(?:(\d) )?(.+?)(?: > (\w+))?$", text, re.MULTILINE):
