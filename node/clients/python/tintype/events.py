@@ -18,6 +18,7 @@ from .marks import BehindError, BlockMark, is_continued, read_head, read_mark
 from .node import Node, api_path
 from .proof_checker import read_unproven
 from .receipts import receipt_from
+from .streams import StreamTimeout
 
 # Nodes send a comment every 15 seconds if there is no event.
 SILENCE_SECONDS_MAX = 45.0
@@ -96,7 +97,7 @@ class _Follower:
             if ahead := watch.nodes_ahead(self._last or last):
                 raise _LeftBehind(ahead)
 
-        for count, document in enumerate(read_events(node.lines(path, SILENCE_SECONDS_MAX, on_quiet))):
+        for count, document in enumerate(read_events(node.lines(path, StreamTimeout(SILENCE_SECONDS_MAX, on_quiet)))):
             if count == 0:
                 # The node may have been replaced between the check and the request.
                 last = self._check(node)

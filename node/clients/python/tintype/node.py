@@ -7,16 +7,16 @@ import json
 import os
 import re
 import ssl
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from functools import lru_cache, partial
+from functools import lru_cache
 from typing import Any
 from urllib.parse import SplitResult, quote, urlencode, urlsplit
 
 from .credentials import headers_for
 from .errors import InputError, RefusedError, UnreachableError, bad_answer, error_from
 from .pace import Pace
-from .streams import stream_response
+from .streams import StreamTimeout
 
 CONNECT_SECONDS = 2.0
 REQUEST_SECONDS = 10.0
@@ -144,16 +144,16 @@ class Node:
             connection.close()
         return response.status, self._decoded(content, response)
 
-    def lines(self, path: str, seconds: float, on_quiet: Callable[[], None] = lambda: None) -> Iterator[str]:
+    def lines(self, path: str, seconds: float) -> Iterator[str]:
         """The lines of an answer that does not end by itself. Raises `UnreachableError` after so many seconds without a
-        line. Until then it calls `on_quiet` now and then, which may raise an error."""
+        line."""
         connection = self._new_connection()
         try:
-            response = self._send(connection, path, None, seconds, on_quiet)
-            if response.status != 200:
-                raise error_from(self._decoded(response.read(ANSWER_BYTES_MAX), response), response.status)
-            for line in response:
-                yield line.decode(errors="replace").rstrip("\r\n")
+            with self._send(connection, path, None, seconds, is_stream=True) as response:
+                if response.status != 200:
+                    raise error_from(self._decoded(response.read(ANSWER_BYTES_MAX), response), response.status)
+                for line in response:
+                    yield line.decode(errors="replace").rstrip("\r\n")
         except (OSError, http.client.HTTPException) as error:
             raise self._unreachable(error) from error
         finally:
@@ -187,14 +187,16 @@ class Node:
         path: str,
         body: bytes | None,
         seconds: float,
-        on_quiet: Callable[[], None] | None = None,
+        is_stream: bool = False,
     ) -> http.client.HTTPResponse:
         if connection.sock is None:
             connection.connect()
         connection.sock.settimeout(seconds)
         pace = Pace(connection.sock, seconds)
-        response = pace.response if on_quiet is None else partial(stream_response, seconds, on_quiet)
-        connection.response_class = response  # type: ignore[assignment]
+        if not is_stream:
+            connection.response_class = pace.response  # type: ignore[assignment]
+        elif isinstance(seconds, StreamTimeout):
+            connection.response_class = seconds.response  # type: ignore[assignment]
         target = self._parts.path.rstrip("/") + path
         if body is None:
             connection.request("GET", target, headers=self._secrets)

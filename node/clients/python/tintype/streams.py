@@ -14,13 +14,21 @@ from typing import Any
 QUIET_SECONDS = 1.5
 
 
-def stream_response(
-    seconds: float, on_quiet: Callable[[], None], sock: socket.socket, *arguments: Any, **options: Any
-) -> http.client.HTTPResponse:
-    """Makes a response that calls `on_quiet` after each `QUIET_SECONDS` without data, and fails after `seconds`."""
-    response = http.client.HTTPResponse(sock, *arguments, **options)
-    response.fp = io.BufferedReader(_StreamReader(response.fp.detach(), sock, seconds, on_quiet))
-    return response
+class StreamTimeout(float):
+    """The seconds for which a stream may be silent. Meanwhile `on_quiet` is called after each `QUIET_SECONDS`, and may
+    raise an error. It is a number, because programs may wrap or override `Node.lines(path, seconds)`."""
+
+    on_quiet: Callable[[], None]
+
+    def __new__(cls, seconds: float, on_quiet: Callable[[], None]) -> StreamTimeout:
+        timeout = super().__new__(cls, seconds)
+        timeout.on_quiet = on_quiet
+        return timeout
+
+    def response(self, sock: socket.socket, *arguments: Any, **options: Any) -> http.client.HTTPResponse:
+        response = http.client.HTTPResponse(sock, *arguments, **options)
+        response.fp = io.BufferedReader(_StreamReader(response.fp.detach(), sock, self, self.on_quiet))
+        return response
 
 
 class _StreamReader(io.RawIOBase):
