@@ -1,5 +1,5 @@
 # Runs `just deny` each day, because an advisory can appear without a commit.
-# Checked with actionlint. No forge has run this workflow yet.
+# No forge has run this workflow yet.
 name: Dependencies
 
 on:
