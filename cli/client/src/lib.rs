@@ -10,6 +10,7 @@ mod answer;
 mod any_node;
 #[doc(hidden)]
 pub mod bulk;
+mod clock;
 mod entries;
 mod error;
 mod explained;

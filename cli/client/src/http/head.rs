@@ -1,7 +1,7 @@
 //! Asks nodes how far their chains are. The answers are not verified, and only choose a node.
 
 use super::Client;
-use crate::proof_checker::now;
+use crate::clock::now;
 use ledger::{hash::ChainId, units::Height};
 use std::{
     cmp::Reverse,

@@ -8,6 +8,7 @@
 use crate::{
     Client, Error, ErrorKind, Lookup, Result,
     answer::{self, Answer},
+    clock::now,
     paths,
 };
 use api_types::StateProof;
@@ -20,14 +21,11 @@ use ledger::{
         VerifiedState,
     },
     state::entries::Entry,
-    units::{Height, TimestampMs},
+    units::Height,
 };
 use serde::de::DeserializeOwned;
 use serde_json::json;
-use std::{
-    fmt,
-    time::{SystemTime, UNIX_EPOCH},
-};
+use std::fmt;
 
 /// Verifies answers of one node against the genesis of one testnet.
 #[derive(Debug)]
@@ -448,13 +446,6 @@ impl<'a> ProofChecker<'a> {
     pub fn report_unproven(&self, why: &str) -> Result {
         self.accept::<()>(unproven(why)).map(|_| ())
     }
-}
-
-/// The time of this machine's clock.
-pub(crate) fn now() -> TimestampMs {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH);
-    let ms = since.unwrap_or_default().as_millis();
-    TimestampMs(u64::try_from(ms).unwrap_or(u64::MAX))
 }
 
 /// Requests a block's header, certificate and validators.

@@ -20,7 +20,7 @@ fn genesis() -> Genesis {
     Genesis {
         protocol_version: PROTOCOL_VERSION,
         chain_name: "made-up".into(),
-        time: TimestampMs(1),
+        time: ledger::units::TimestampMs(1),
         parameters: Parameters::default(),
         validators: vec![GenesisValidator {
             name: "node0".into(),

@@ -1,6 +1,6 @@
 //! The nodes that one call of a sender can use, and the time that it has.
 
-use crate::{Client, Error, ErrorKind, SeenBlock, paths, proof_checker::now};
+use crate::{Client, Error, ErrorKind, SeenBlock, clock::now, paths};
 use api_types::{Status, TransactionAnswer};
 use ledger::{hash::ChainId, units::Height};
 use std::{
