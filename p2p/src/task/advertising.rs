@@ -76,11 +76,20 @@ impl Task {
         if !self.advertised.is_empty() || !self.dialing.discovers {
             return;
         }
-        let mut listening: Vec<_> = self.swarm.listeners().cloned().collect();
-        if listening.len() > LISTEN_ADDRESSES_MAX {
-            listening = HostAddresses::read().best_first(listening);
+        let listening: HashSet<_> = self.swarm.listeners().cloned().collect();
+        self.must_rank_listeners = listening.len() > LISTEN_ADDRESSES_MAX;
+        if !self.must_rank_listeners {
+            self.advertise(listening);
         }
-        self.advertise(listening.into_iter().take(LISTEN_ADDRESSES_MAX).collect());
+    }
+
+    /// Ranking reads all addresses of the host, which is too slow to repeat for each new one.
+    pub(super) fn advertise_best_listeners(&mut self) {
+        if std::mem::take(&mut self.must_rank_listeners) {
+            let listening: Vec<_> = self.swarm.listeners().cloned().collect();
+            let ranked = HostAddresses::read().best_first(listening);
+            self.advertise(ranked.into_iter().take(LISTEN_ADDRESSES_MAX).collect());
+        }
     }
 
     fn advertise(&mut self, new: HashSet<Multiaddr>) {

@@ -58,6 +58,8 @@ struct Task {
     connections: Connections,
     dialing: Dialing,
     advertised: Vec<Advertised>,
+    /// Whether the listen addresses have changed, and are too many to advertise all.
+    must_rank_listeners: bool,
     faults: Faults,
     gossip_limiter: GossipLimiter,
     rates: Rates,
@@ -108,6 +110,7 @@ pub(crate) async fn start(
         connections: Connections::default(),
         dialing: Dialing::new(&config, local),
         advertised: config.advertise.iter().map(Advertised::new).collect(),
+        must_rank_listeners: false,
         faults: Faults::new(config.limits.faults_max, config.limits.block_for),
         gossip_limiter: GossipLimiter::default(),
         rates: Rates::new(&config.limits),
@@ -221,6 +224,7 @@ impl Task {
         self.take_introduced();
         self.check_new_peers(now);
         self.resolve_advertised(now);
+        self.advertise_best_listeners();
         self.dial_due(now);
         self.rates.remove_idle(now);
         self.slow_peers.report(now);
