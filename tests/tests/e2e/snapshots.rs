@@ -209,7 +209,9 @@ fn backfill_fetches_the_blocks_from_before_the_snapshot() {
     }
     let audit = net.ok("verify ledger node5");
     assert_has(&audit, &json!({"ok": true, "from": 1}));
-    // The blocks are still there after a crash.
+    // The blocks are still there after a crash. With peers, the node could fetch them again, or
+    // start from a newer snapshot.
+    net.ok("testnet partition node5");
     net.kill("node5");
     net.start("node5");
     let block = net.ok("query block 1 --node node5");

@@ -133,7 +133,7 @@ class References(Payments):
 
     def test_the_loser_of_a_race_reports_the_winner_or_stays_undecided(self):
         first, free = self.pay(), RefusedError("not_found", "", "", {"verified": True})
-        with mock.patch.object(self.client, "reference", wraps=self.client.reference) as lookup:
+        with mock.patch("tintype.once.read_reference", wraps=tintype.once.read_reference) as lookup:
             lookup.side_effect = [free, mock.DEFAULT]
             lost = self.pay()
             for problem in (free, tintype.UnreachableError("unreachable", "")):
