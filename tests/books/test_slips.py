@@ -83,6 +83,8 @@ class Slips(Books):
     def test_a_foreign_currency_is_found_under_other_names(self):
         for column, currency in (("unit", "HUF"), ("unit", "euros"), ("payment_currency", "JPY"), ("Waehrung", "EUR")):
             self.assertIn(currency, self.refusal(f"to;amount;{column}\nbob;120;{currency}", "--unit USD"))
+        for column in ("Payment Currency", "payout_currency"):
+            self.assertIn("EUR", self.refusal(f"to;amount;{column}\nbob;120;EUR", "--unit USD"))
 
     def test_a_comma_that_may_be_inside_an_amount(self):
         head = "to,amount,memo\nbob,"
@@ -100,6 +102,8 @@ class Slips(Books):
             ("to,amount,id\nbob,50,101", "", 50),
             ("to,amount,memo\nbob,1250,17", "", 1250),
             ("to,amount,fee,memo\nbob,1250,0,steel", "", 1250),
+            ("to,amount,memo\nbob,100,101\nbob,2000,102\nbob,45.50,103", "--unit USD", 214550),
+            ("to,amount,reference\nbob,120,101", "--unit USD", 12000),
             ("to,amount,id\nbob,12,1", "--unit USD", 1200),
             ("to,currency,amount,month\nbob,USD,12.50,03\nbob,USD,99,03", "", 11150),
             ("to,currency,amount,memo\nbob,USD,99,03\nbob,USD,12.50,03", "", 11150),
@@ -116,6 +120,8 @@ class Slips(Books):
             ("to,amount,memo\nbob,12,50\nbob,7,rent\nbob,1,500", "--unit USD", "20.00 USD .* 1,519.50 USD"),
             ('to,amount,memo\nbob,"12,50"\nbob,7,25', "--unit USD", "19.50 USD .* 19.75 USD"),
             ("to,amount,memo\nbob,12,50", "", "0.12 USD .* 12.50 USD .* --unit USD"),
+            ("to,amount,memo\nbob,99.95,x\nbob,12,50", "--unit USD", "111.95 USD .* 112.45 USD"),
+            ("to,amount,reference\nbob,1,500.00", "--unit USD", "1.00 USD .* 1,500.00 USD"),
             ("to,amount,memo\nbob,1,500", "", "0.01 USD .* 15.00 USD"),
             ("to;amount;unit\nbob;120;USD\nbob;5;USD", "", "1.25 USD .* 125.00 USD"),
             ("to;amount;unit\nbob;120;cents", "--unit USD", "1.20 USD .* 120.00 USD"),
@@ -135,8 +141,9 @@ class Slips(Books):
         text = f"to,amount,reference\n{second},7,1001"
         self.assert_has(self.pay(text, f"--label strict {REAL}", 3), failed=1)
         with without_paths(self.program.url("testnet/node0"), sent["id"]) as pruned:
-            [row] = self.pay(text, f"--label unknown --node {pruned}", 3)["results"]
-        self.assertIn("cannot be determined", row["message"])
+            unknown = self.pay(f"{text}\n{first},6,1001", f"--label suppliers --node {pruned}", 3)
+        self.assertIn("cannot be determined", unknown["results"][0]["message"])
+        self.assertRegex(unknown["error"]["help"], "^do not send a failed row alone .* again with a --node")
         paid = self.pay(f"{text}\n{first},6,1001", "--label suppliers", 3)
         self.assertEqual([row["code"] or row["status"] for row in paid["results"]], ["done", "reference_used"])
         self.assertRegex(paid["summary"]["warnings"][-1], "row 1: .* the recipient differs")

@@ -114,6 +114,7 @@ pub struct Bulk<'a> {
     groups: Vec<Group>,
     /// The messages about failed rows, by their index.
     messages: BTreeMap<usize, String>,
+    has_missing_transactions: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -216,6 +217,7 @@ impl<'a> Bulk<'a> {
             list,
             label,
             messages: BTreeMap::new(),
+            has_missing_transactions: false,
         }
     }
 

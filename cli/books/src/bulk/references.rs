@@ -15,7 +15,7 @@ use super::{
 use client::{Client, Error, ErrorKind, Result, api, paths};
 use ledger::{
     codec,
-    meaning::{Meaning, Reason, use_programs},
+    meaning::{Meaning, Reason, has_unrecognized, use_programs},
     reference::{self, AppliedReference},
     state::entries::{Key, Record},
     transaction::Operation,
@@ -39,6 +39,8 @@ pub(super) struct Collisions {
 enum CollisionKind {
     Refused,
     UnknownRecipient,
+    /// No node returned the other transaction. Unlike the other kinds, this can change.
+    MissingTransaction,
     OtherRecipient,
     BegunByOldRelease,
 }
@@ -46,8 +48,8 @@ enum CollisionKind {
 impl CollisionKind {
     const fn effect(self) -> &'static str {
         match self {
-            Self::Refused => "not paid",
-            Self::UnknownRecipient => {
+            Self::Refused | Self::UnknownRecipient => "not paid",
+            Self::MissingTransaction => {
                 "not paid, unless a later run finds out that the recipient differs"
             }
             Self::OtherRecipient => "paid, because the recipient differs",
@@ -92,6 +94,9 @@ impl Bulk<'_> {
                 &mut collisions,
             )?;
         }
+        self.has_missing_transactions = collisions
+            .rows
+            .contains_key(&CollisionKind::MissingTransaction);
         let warnings = collisions.rows.into_iter().map(|(kind, (first, count))| {
             format!("{first}; such rows ({count} in all) are {}", kind.effect())
         });
@@ -162,14 +167,20 @@ impl Bulk<'_> {
                 }
                 _ => CollisionKind::Refused,
             };
-            if kind == CollisionKind::UnknownRecipient {
-                message.push_str(", whose recipient cannot be determined");
-            }
+            message.push_str(match kind {
+                CollisionKind::UnknownRecipient => ", whose recipient cannot be determined",
+                CollisionKind::MissingTransaction => {
+                    ", whose recipient cannot be determined because no node returned it"
+                }
+                _ => "",
+            });
             let first = || (format!("row {}: {message}", index + 1), 0);
             collisions.rows.entry(kind).or_insert_with(first).1 += 1;
             if matches!(
                 kind,
-                CollisionKind::Refused | CollisionKind::UnknownRecipient
+                CollisionKind::Refused
+                    | CollisionKind::UnknownRecipient
+                    | CollisionKind::MissingTransaction
             ) {
                 self.fail_row(index, Reason::REFERENCE_ERROR_CODE, &message);
             }
@@ -216,10 +227,19 @@ impl Bulk<'_> {
             {
                 CollisionKind::Refused
             }
-            // A program may have passed the money on.
-            Some(all) if !use_programs(&all) => CollisionKind::OtherRecipient,
-            _ => CollisionKind::UnknownRecipient,
+            // Such operations may have passed the money on.
+            Some(all) if use_programs(&all) || has_unrecognized(&all) => {
+                CollisionKind::UnknownRecipient
+            }
+            Some(_) => CollisionKind::OtherRecipient,
+            None => CollisionKind::MissingTransaction,
         }
+    }
+
+    /// Whether a row has failed because no node returned the transaction with its reference. A later
+    /// run may pay that row.
+    pub const fn has_missing_transactions(&self) -> bool {
+        self.has_missing_transactions
     }
 
     /// Whether a row has failed because another transaction has its reference.

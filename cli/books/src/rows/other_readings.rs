@@ -25,7 +25,7 @@ const TEXT_COLUMNS: [&str; 8] = [
     "text",
 ];
 /// Columns that often have the currency, but can also mean a department or a flat.
-const UNIT_COLUMNS: [&str; 11] = [
+const UNIT_COLUMNS: [&str; 12] = [
     "unit",
     "units",
     "cur",
@@ -34,6 +34,7 @@ const UNIT_COLUMNS: [&str; 11] = [
     "devise",
     "moneda",
     "payment_currency",
+    "payout_currency",
     "valuta",
     "waehrung",
     "währung",
@@ -69,6 +70,10 @@ pub(super) struct OtherReadings<'a> {
     /// The total if the numbers are in the unit, and doubtful commas belong to them.
     joined_total: i128,
     has_joined_fraction: bool,
+    /// The rows whose next cell can be the end of the amount.
+    joinable_rows: usize,
+    /// The rows whose next cell is a number that cannot be, as in `45.50,103`.
+    numbered_rows: usize,
     comma: Option<Doubt>,
     scale: Option<Doubt>,
     foreign_currency: Option<Doubt>,
@@ -91,8 +96,16 @@ impl<'a> OtherReadings<'a> {
         } else {
             amount * self.one()
         };
-        let joined = self.join_next_cell(row, read).unwrap_or(in_unit);
-        self.joined_total = self.joined_total.saturating_add(joined);
+        let joined = self.join_next_cell(row, read);
+        if joined.is_some() {
+            self.joinable_rows += 1;
+        } else if row
+            .digits_after(read.column)
+            .is_some_and(|(_, next)| is_integer(next))
+        {
+            self.numbered_rows += 1;
+        }
+        self.joined_total = self.joined_total.saturating_add(joined.unwrap_or(in_unit));
         if let Some(unit) = self.unit {
             self.check_currencies(row, unit);
         }
@@ -107,6 +120,9 @@ impl<'a> OtherReadings<'a> {
             self.joined_total / self.one()
         };
         let joined = self.show(joined);
+        if let Some(comma) = &mut self.comma {
+            comma.is_likely &= self.joinable_rows > self.numbered_rows;
+        }
         let doubts = [
             (
                 self.comma.take(),
@@ -175,8 +191,7 @@ impl<'a> OtherReadings<'a> {
         .ok()?;
         let is_one_number = own.ends_with(read.number)
             && (currency.is_empty() || is_unit || is_currency(currency))
-            && joined.fraction.len() <= self.decimals().into()
-            && read.mark.is_none_or(|mark| joined.mark == Some(mark));
+            && joined.fraction.len() <= self.decimals().into();
         if !is_one_number || has_currency_after(row, read.column) {
             return None;
         }
@@ -188,8 +203,10 @@ impl<'a> OtherReadings<'a> {
 
         // A bare 1250 is an ordinary count of cents, but a bare 12 rarely is.
         let looks_like_units = read.is_in_unit || i128::from(read.amount.0) < self.one();
-        let is_likely =
-            self.decimals() > 0 && looks_like_units && is_among(next_column, &TEXT_COLUMNS);
+        // A reference is often 500, but hardly 500.00.
+        let is_out_of_place = is_among(next_column, &TEXT_COLUMNS)
+            || is_named(next_column, "reference") && !is_integer(next);
+        let is_likely = self.decimals() > 0 && looks_like_units && is_out_of_place;
         note(&mut self.comma, is_likely, || {
             let mut help = format!(
                 "for the first total, write \"{own}\" in double quotes, or give `tx pay` --trust-columns; for the second, write \"{own},{next:.40}\""
@@ -220,7 +237,7 @@ impl<'a> OtherReadings<'a> {
             if text.starts_with(|c: char| c.is_ascii_digit()) || is_among(name, &ACCOUNT_COLUMNS) {
                 continue;
             }
-            let is_unit_column = is_among(name, &UNIT_COLUMNS);
+            let is_unit_column = is_among(&name.trim().replace([' ', '-'], "_"), &UNIT_COLUMNS);
             let error = |why: &str| row.invalid(format_args!("`{name:.40}` is {text:?}, {why}"));
             let has_scale = unit.decimals() > 0;
             if can_mean(text, symbol) {
@@ -258,6 +275,10 @@ fn note(doubt: &mut Option<Doubt>, is_likely: bool, error: impl FnOnce() -> Erro
             is_likely,
         });
     }
+}
+
+fn is_integer(text: &str) -> bool {
+    text.trim().bytes().all(|byte| byte.is_ascii_digit())
 }
 
 fn is_among(name: &str, names: &[&str]) -> bool {

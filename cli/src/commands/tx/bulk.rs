@@ -34,6 +34,9 @@ const WORK: &str = "list";
 const RUN_AGAIN: &str = "run the same command again: it sends only the rows that are left";
 const USED_REFERENCE: &str = "`tintype query reference ACCOUNT TEXT` shows what was paid under a used reference; \
     only if its row is a further payment, send that row alone with another reference";
+const MISSING_TRANSACTION: &str = "do not send a failed row alone yet, because another run of this list may pay it too. \
+    Run the command again with a --node that has the transaction which the row names. If no node has it, finish the \
+    other rows first, check your own records, and never run this list again after you have paid the row alone";
 
 #[derive(Serialize)]
 struct Document<'a> {
@@ -252,7 +255,9 @@ fn failed_rows(bulk: &Bulk<'_>, counts: RowCounts, verb: &str) -> Option<Failure
         "rows_failed",
         format!("{failed} of {rows} {verb}"),
     );
-    let help = if bulk.has_used_references() {
+    let help = if bulk.has_missing_transactions() {
+        MISSING_TRANSACTION.to_owned()
+    } else if bulk.has_used_references() {
         format!("{USED_REFERENCE}. For any other row, {RUN_AGAIN}")
     } else {
         format!("remove the cause, and {RUN_AGAIN}")
