@@ -23,6 +23,7 @@ import joins
 import links
 import page
 import release
+import scale
 import speed
 import states
 from harness.cluster import CONGESTION_CONTROL
@@ -30,17 +31,17 @@ from harness.program import LAST_RELEASE
 from results import Result
 from settings import RUNS, SECONDS, Settings
 
-ROWS = [*release.ROWS, *links.ROWS]
 ON_PAGE = (
     *(release.release, speed.one_validator, speed.idle, distance.distance),
     *(cometbft.cometbft, speed.features, states.starts, joins.joins),
 )
 OTHERS = (
-    *(links.links, speed.transfers, flame.flame, builds.build),
+    *(links.links, scale.scale, speed.transfers, flame.flame, builds.build),
     *(budget.cold, cold_attacks.cold_blocks, joins.budget_join, states.jmt, budget.nomt),
 )
 # These scenarios take --rows, and write their tables themselves, even if one row has failed.
-WITH_ROWS = ("release", "links")
+WITH_ROWS = {"release": [*release.ROWS, *links.ROWS], "links": [*links.ROWS], "scale": [*scale.ROWS]}
+ROWS = [*release.ROWS, *links.ROWS, *scale.ROWS]
 SCENARIOS: dict[str, Callable[[Settings], Result]] = {one.__name__.replace("_", "-"): one for one in ON_PAGE + OTHERS}
 
 
@@ -87,12 +88,16 @@ def parser() -> argparse.ArgumentParser:
     add("--json", action="store_true", help="print a line of JSON for each scenario, with the figures of all runs")
     add("--write", action="store_true", help="also write the tables into docs/benchmarks.md")
     add = made.add_argument_group("options of `release`, whose chains have at most --sizes accounts").add_argument
-    add("--rows", type=rows, metavar="ROW,ROW", help=f"some of {', '.join(ROWS)} [default: all]")
+    add("--rows", type=rows, metavar="ROW,ROW", help=f"some of {', '.join(WITH_ROWS['release'])} [default: all]")
     add("--alone", action="store_true", help=f"do not compare with {LAST_RELEASE}")
     add("--chains", type=Path, metavar="DIR", help="keep the prepared chains here, and use them again")
     add = made.add_argument_group(f"options of `links`, whose --rows are {', '.join(links.ROWS)}").add_argument
     add("--logs", type=Path, metavar="DIR", help="keep each run's logs and list of blocks in a new folder below DIR")
     add("--tcp", default=CONGESTION_CONTROL, metavar="NAME", help="congestion control [default: %(default)s]")
+    made.add_argument_group(
+        f"options of `scale`, whose --rows are {', '.join(scale.ROWS)}",
+        "--sizes limits the nodes of the large rows. A row without load settles for --seconds first.",
+    )
     return made
 
 
@@ -130,8 +135,9 @@ def main() -> int:
         command.error("--write takes no baseline: the page describes one binary")
     if given.alone and (given.baseline or given.baseline_commit):
         command.error("--alone takes no baseline")
-    if "links" in names and (others := [name for name in given.rows or () if name not in links.ROWS]):
-        command.error(f"`links` has no row `{others[0]}`; choose from {', '.join(links.ROWS)}")
+    for scenario, known in WITH_ROWS.items():
+        if scenario in names and (others := [name for name in given.rows or () if name not in known]):
+            command.error(f"`{scenario}` has no row `{others[0]}`; choose from {', '.join(known)}")
     of_release = given.rows, given.alone, given.chains, given.logs, given.tcp
     programs = given.program, given.baseline, given.baseline_commit, given.cometbft
     settings = Settings(*programs, given.runs, given.seconds, given.sizes, given.write, *of_release)

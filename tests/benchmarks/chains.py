@@ -3,7 +3,7 @@
 import os
 import re
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
@@ -94,9 +94,11 @@ class Chain:
         eventually("the nodes are at rest", is_at_rest)
         os.sync()
 
-    def start(self, options: str = "") -> None:
-        """Returns when all nodes of the testnet run, and the first block is final."""
-        nodes = self.host.program(self.program, COMMAND_SECONDS_MAX).start_testnet(options)["nodes"]
+    def start(self, options: str = "", env: Mapping[str, str] | None = None) -> None:
+        """Returns when all nodes of the testnet run, and the first block is final. The nodes inherit `env`."""
+        launcher = self.host.program(self.program, COMMAND_SECONDS_MAX)
+        launcher.env = {**launcher.env, **(env or {})}
+        nodes = launcher.start_testnet(options)["nodes"]
         assert len(self.pids()) == len(nodes), f"cannot find the processes of {len(nodes)} nodes"
         self.url = nodes[0]["http"]
 

@@ -1,4 +1,4 @@
-"""Tests the arithmetic of the benchmark tool, and runs one scenario for a moment."""
+"""Tests the arithmetic of the benchmark tool, and runs some scenarios for a moment."""
 
 import io
 import json
@@ -194,6 +194,8 @@ class Tool(unittest.TestCase):
             (["idel"], "no scenario `idel`"),
             (["release", "--rows", "small,huge"], "no row `huge`"),
             (["links", "--rows", "import,small"], "`links` has no row `small`"),
+            (["scale", "--rows", "delay"], "`scale` has no row `delay`"),
+            (["release", "--rows", "idle-25"], "`release` has no row `idle-25`"),
             (["--runs", "0"], "`0` is no positive number"),
             (["--baseline", "missing"], "missing is not an executable"),
             (["page"], "needs --cometbft"),
@@ -212,3 +214,20 @@ class Tool(unittest.TestCase):
         [[ours], [theirs]] = cpu["runs"].values()
         self.assertGreater(ours, 0)
         self.assertEqual(cpu["ratio"], ours / theirs)
+
+    def test_scale_measures_small_networks(self):
+        rows = ["validators-50", "followers-36", "fsync-10ms"]
+        small = "--sizes", "5", "--seconds", "1"
+        done = tool("scale", "--rows", ",".join(rows), "--program", binary(), *small, "--json")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        found = {row["measure"]: row["medians"][release.OURS] for row in json.loads(done.stdout)["rows"]}
+        self.assertEqual([found[f"`{row}`: {FAILED}"] for row in rows], [0, 0, 0], done.stderr)
+        self.assertEqual(found["`validators-50`: nodes that pass `verify roots`"], 5)
+        self.assertGreater(found["`followers-36`: traffic a block and node, kB"], 0)
+        self.assertGreater(found["`fsync-10ms`: p50, ms"], 10)
+
+    def test_scale_reports_a_binary_that_fails(self):
+        done = tool("scale", "--rows", "validators-100", "--sizes", "1", "--program", binary(), "--baseline", "false")
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn("| `validators-100`: nodes | 1 | 1 | 1 |", done.stdout)
+        self.assertIn("| `validators-100`: result | ok | **failed** in 1 of 1 | - |", done.stdout)
