@@ -142,7 +142,7 @@ impl gossipsub::DataTransform for TopicRules {
 #[derive(NetworkBehaviour)]
 pub(crate) struct Behaviour {
     pub(crate) gate: Gate,
-    limits: connection_limits::Behaviour,
+    pub(crate) limits: connection_limits::Behaviour,
     pub(crate) blocked: allow_block_list::Behaviour<BlockedPeers>,
 
     pub(crate) incoming: IncomingLimiter,
@@ -241,7 +241,7 @@ fn behaviour(
     let direct = config.has_direct_streams.then(|| Direct::new(chain));
     Ok(Behaviour {
         gate: Gate::new(admission.clone()),
-        limits: connection_limits::Behaviour::new(connection_limits(limits)),
+        limits: connection_limits::Behaviour::new(connection_limits(limits, 0)),
         blocked: allow_block_list::Behaviour::default(),
         incoming: IncomingLimiter::new(incoming_max(limits), handshakes),
         ping: ping::Behaviour::new(ping),
@@ -259,9 +259,11 @@ fn incoming_max(limits: &Limits) -> usize {
     all.saturating_sub(limits.peers_target).max(1)
 }
 
-fn connection_limits(limits: &Limits) -> ConnectionLimits {
+/// The `reserved` peers are preferred or configured, and have their connections beyond the limit.
+pub(crate) fn connection_limits(limits: &Limits, reserved: usize) -> ConnectionLimits {
+    let extra = CLOSING_MAX + CONNECTIONS_PER_PEER_MAX * u32::try_from(reserved).unwrap_or(0);
     ConnectionLimits::default()
-        .with_max_established(Some(limits.connections_max.saturating_add(CLOSING_MAX)))
+        .with_max_established(Some(limits.connections_max.saturating_add(extra)))
         .with_max_established_per_peer(Some(CONNECTIONS_PER_PEER_MAX))
         .with_max_pending_incoming(Some(HANDSHAKES_IN_MAX))
         .with_max_pending_outgoing(Some(DIALS_MAX))

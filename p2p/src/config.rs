@@ -68,7 +68,8 @@ impl Config {
 pub struct Limits {
     /// The node looks for more peers while fewer than this are connected.
     pub peers_target: usize,
-    /// The maximum number of connections. While some are being closed there may be a few more. Of these,
+    /// The maximum number of connections, besides those of preferred and configured peers.
+    /// While some are being closed there may be a few more. Of these,
     /// [`Limits::peers_target`] are reserved for peers that this node dials, so that incoming connections cannot cut it
     /// off from them.
     pub connections_max: u32,

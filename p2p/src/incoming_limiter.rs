@@ -2,7 +2,7 @@
 //!
 //! When the limit is reached, a new connection replaces one from an address that has many more of them: there, the peer
 //! that has delivered the fewest messages, and among equals the newest one. Configured and preferred peers are always
-//! admitted, and never replaced.
+//! admitted, are never replaced, and do not count towards the limit.
 
 use crate::{
     handshake_limiter::HandshakeLimiter,
@@ -68,9 +68,10 @@ impl IncomingLimiter {
         }
     }
 
-    /// Replaces the list of peers that are always admitted.
-    pub(crate) fn set_preferred(&mut self, peers: impl Iterator<Item = PeerId>) {
+    /// Replaces the list of peers that are always admitted, and returns their number.
+    pub(crate) fn set_preferred(&mut self, peers: impl Iterator<Item = PeerId>) -> usize {
         self.preferred = peers.collect();
+        self.preferred.len()
     }
 
     /// Counts an accepted message in favour of the peer that delivered it.
@@ -82,23 +83,21 @@ impl IncomingLimiter {
 
     /// Admits a peer that has dialled this node, and closes the connection of another peer if necessary.
     fn admit(&mut self, peer: PeerId, origin: Origin, now: Instant) -> Result<(), Full> {
-        if self.open.len() < self.max {
+        let others = self
+            .open
+            .values()
+            .filter(|incoming| !self.preferred.contains(&incoming.peer));
+        if self.preferred.contains(&peer) || others.clone().count() < self.max {
             return Ok(());
         }
-        let counts: OriginCounts = self.open.values().map(|incoming| incoming.origin).collect();
+        let counts: OriginCounts = others.clone().map(|incoming| incoming.origin).collect();
         let delivered = |peer: &PeerId| self.delivered.get(peer).copied().unwrap_or(0);
         let is_idle = |incoming: &Incoming| {
             delivered(&incoming.peer) == 0
                 && now.saturating_duration_since(incoming.since) >= IDLE_MAX
         };
-        let is_preferred = self.preferred.contains(&peer);
-        let replaced = self
-            .open
-            .values()
-            .filter(|incoming| !self.preferred.contains(&incoming.peer))
-            .filter(|incoming| {
-                is_preferred || counts.must_yield(incoming.origin, origin) || is_idle(incoming)
-            })
+        let replaced = others
+            .filter(|incoming| counts.must_yield(incoming.origin, origin) || is_idle(incoming))
             .max_by_key(|incoming| {
                 let delivered = Reverse(delivered(&incoming.peer));
                 (counts.count(incoming.origin), delivered, incoming.since)
@@ -257,9 +256,11 @@ mod tests {
         for ip in [CROWD, OTHER] {
             assert!(limiter.admit(newcomer, origin(ip), now).is_err());
         }
-        limiter.set_preferred([newcomer, peers[3]].into_iter());
+        limiter.set_preferred([newcomer].into_iter());
         assert!(limiter.admit(newcomer, origin(OTHER), now).is_ok());
-        assert_eq!(limiter.to_close, [peers[2]]);
+        limiter.set_preferred([peers[3]].into_iter());
+        assert!(limiter.admit(newcomer, origin(OTHER), now).is_ok());
+        assert_eq!(limiter.to_close, []);
     }
 
     #[test]

@@ -13,9 +13,9 @@ use std::ops::RangeInclusive;
 pub const PROTOCOL_VERSION: u32 = 4;
 /// All versions that this program speaks. Version 5 adds [`crate::Request::Approvals`],
 /// version 6 [`crate::Request::Absence`], version 7 [`crate::Request::Clock`] and
-/// [`crate::Request::Certificates`], version 8 [what joining needs](JOINING_VERSION), and version 9
-/// [flow control](PACING_VERSION).
-pub const PROTOCOL_VERSIONS: RangeInclusive<u32> = PROTOCOL_VERSION..=PACING_VERSION;
+/// [`crate::Request::Certificates`], version 8 [what joining needs](JOINING_VERSION), version 9
+/// [flow control](PACING_VERSION), and version 10 further messages on direct streams.
+pub const PROTOCOL_VERSIONS: RangeInclusive<u32> = PROTOCOL_VERSION..=10;
 /// From this version on, a chunk may come as a patch with its base, and nodes send the genesis,
 /// the past and their records.
 pub const JOINING_VERSION: u32 = 8;

@@ -36,9 +36,17 @@ pub fn first_block(
     is_interrupted: &dyn Fn() -> bool,
 ) -> Result<NetworkStatus> {
     let height = testnet.genesis()?.base_height();
-    let deadline = Instant::now() + limit;
+    let mut deadline = Instant::now() + limit;
+    let mut most_peers = 0;
     loop {
+        let polled_at = Instant::now();
         let status = poller.poll()?;
+        // A large testnet may need longer than the limit to connect.
+        let peers = status.nodes.iter().filter_map(|node| node.peers).sum();
+        if peers > most_peers {
+            most_peers = peers;
+            deadline = Instant::now() + limit;
+        }
         let has_begun = |node: &NodeStatus| node.ready && node.height > Some(height);
         // A partition outlasts a restart, and may leave no group with a quorum.
         let is_stalled =
@@ -65,6 +73,11 @@ pub fn first_block(
                 .help("see a node's log with `tintype testnet logs node0`")
                 .with_details(&status));
         }
-        std::thread::sleep(Duration::from_millis(20));
+        // Polling many nodes takes the processor from them.
+        std::thread::sleep(
+            polled_at
+                .elapsed()
+                .clamp(Duration::from_millis(20), Duration::from_secs(1)),
+        );
     }
 }

@@ -18,10 +18,10 @@ pub fn is_ready(node: &Client) -> bool {
 }
 
 /// # Errors
-/// `timeout` if a node does not follow the chain after a minute.
+/// `timeout` if a node does not follow the chain a minute after the one before it.
 pub fn wait_until_ready(nodes: &[Client]) -> Result {
-    let deadline = Instant::now() + READY_TIMEOUT;
     for node in nodes {
+        let deadline = Instant::now() + READY_TIMEOUT;
         while !is_ready(node) {
             if Instant::now() > deadline {
                 let message = format!("{} does not follow the chain", node.name());

@@ -3,10 +3,7 @@
 //! A block is stored under the hash of its header. The header contains the hashes of its transactions and of the parent's certificate,
 //! and everything stored here was checked against it. So all copies of a block are the same.
 
-use super::{
-    arrival::Arrival,
-    message::{CompactBlock, SignedProposal},
-};
+use super::message::{CompactBlock, SignedProposal};
 use crate::digest_map::DigestMap;
 use ledger::{
     block::Block,
@@ -39,8 +36,6 @@ pub(super) struct Candidates {
     incomplete: BTreeMap<BlockHash, IncompleteBlock>,
     /// What this node has proposed in each round. It never proposes two blocks in one round.
     own: BTreeMap<Round, BlockHash>,
-    /// The blocks whose transactions or proposal this node has waited for.
-    arrivals: BTreeMap<BlockHash, Arrival>,
 }
 
 /// All proposals of one block, by round.
@@ -133,14 +128,6 @@ impl IncompleteBlock {
             self.have_bytes += body.encoded_bytes();
             self.have.insert(body.id(), body.clone());
         }
-    }
-
-    /// In the order of the block.
-    fn missing(&self) -> Vec<TxId> {
-        let ids = self.compact.transactions.iter();
-        ids.filter(|id| self.missing.contains(id))
-            .copied()
-            .collect()
     }
 
     /// Assembles the block. All its transactions must be here.
@@ -314,39 +301,6 @@ impl Candidates {
         proposals.any(|proposals| proposals.contains_key(&round))
     }
 
-    /// How far the missing data of a block has come.
-    pub(super) fn arrival(&mut self, hash: BlockHash) -> &mut Arrival {
-        self.arrivals.entry(hash).or_default()
-    }
-
-    /// Expects the missing transactions of a block to come by gossip.
-    pub(super) fn await_gossip(&mut self, hash: BlockHash) {
-        if let Some(block) = self.incomplete.get(&hash) {
-            let arrival = Arrival::awaiting_gossip(block.missing.len());
-            self.arrivals.entry(hash).or_insert(arrival);
-        }
-    }
-
-    pub(super) fn record_download(&mut self, hash: &BlockHash, bytes: u64) {
-        if let Some(arrival) = self.arrivals.get_mut(hash) {
-            arrival.record_download(bytes);
-        }
-    }
-
-    /// Records that the timer for the missing data of a block has expired.
-    pub(super) fn check_arrival(&mut self, hash: &BlockHash, has_quorum_support: bool) {
-        let missing = self.incomplete.get(hash).map_or(0, |b| b.missing.len());
-        if let Some(arrival) = self.arrivals.get_mut(hash) {
-            arrival.check(missing, has_quorum_support);
-        }
-    }
-
-    /// Whether the missing transactions of some block are on their way.
-    pub(super) fn has_block_under_way(&self) -> bool {
-        let mut arrivals = self.incomplete.keys().filter_map(|h| self.arrivals.get(h));
-        arrivals.any(Arrival::is_under_way)
-    }
-
     /// The number of earlier rounds in which a block was proposed.
     pub(super) fn proposed_rounds_before(&self, round: Round) -> u32 {
         let complete = self.complete.values().filter_map(|complete| complete.round);
@@ -356,12 +310,21 @@ impl Candidates {
         u32::try_from(earlier.len()).unwrap_or(u32::MAX)
     }
 
-    /// The transactions that a block lacks, and its latest proposer.
-    pub(super) fn missing(&self, hash: &BlockHash) -> Option<(Address, Vec<TxId>)> {
-        let incomplete = self.incomplete.get(hash)?;
-        let missing = incomplete.missing();
-        let proposer = incomplete.proposals.values().last()?.proposal.proposer;
-        (!missing.is_empty() && !incomplete.too_large).then_some((proposer, missing))
+    /// The blocks whose transactions are wanted, each with its latest proposer and their number.
+    pub(super) fn lacking_transactions(&self) -> impl Iterator<Item = (BlockHash, Address, usize)> {
+        let wanted = self.incomplete.iter().filter(|(_, block)| !block.too_large);
+        wanted.filter_map(|(hash, block)| {
+            let proposer = block.proposals.values().last()?.proposal.proposer;
+            Some((*hash, proposer, block.missing.len()))
+        })
+    }
+
+    /// The sorted ids of the transactions that a block lacks.
+    pub(super) fn missing(&self, hash: &BlockHash) -> Vec<TxId> {
+        let block = self.incomplete.get(hash).into_iter();
+        let mut ids: Vec<TxId> = block.flat_map(|block| &block.missing).copied().collect();
+        ids.sort_unstable();
+        ids
     }
 
     /// Gives up a block if its transactions have more bytes than a block may have. Returns its proposals when that happens.
@@ -445,13 +408,6 @@ impl Candidates {
 
     pub(super) fn take_executed_body(&mut self, hash: &BlockHash) -> Option<ExecutedBlock> {
         self.complete.get_mut(hash)?.executed_body.take()
-    }
-
-    /// Whether a timer runs for each block whose transactions are still wanted.
-    pub(super) fn is_fetching_all(&self) -> bool {
-        let mut incomplete = self.incomplete.iter();
-        let has_timer = |hash| self.arrivals.get(hash).is_some_and(|a| a.has_timer);
-        incomplete.all(|(hash, block)| block.too_large || has_timer(hash))
     }
 
     /// Whether each block's round is within reach, and at most `extra_max` blocks are beyond the

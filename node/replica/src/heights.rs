@@ -5,7 +5,7 @@ use crate::{
     candidates::Candidates,
     consensus::{Action, ConsensusError},
     inputs::peer_blocks,
-    io::{Committed, Effect, Now, StepContext, Timer},
+    io::{Committed, Effect, NetworkCommand, Now, StepContext, Timer},
     message::{Message, WalRecord},
     startup::{self, Startup},
     validation::AHEAD_MS_MAX,
@@ -38,6 +38,10 @@ impl Replica {
             if self.halted {
                 return Ok(());
             }
+            let has_quorum = |position, kind| self.consensus.has_quorum(position, kind);
+            self.latency.observe(has_quorum, step.now.unix);
+            self.consensus
+                .set_learned(self.latency.timeouts(self.config.timeouts));
             if actions.is_empty() && !self.validate_next(step)? && !self.advance(step)? {
                 return Ok(());
             }
@@ -65,8 +69,14 @@ impl Replica {
             if let Some(pause) = for_report {
                 self.emit(Effect::SetTimer(Timer::DelayedReport(height), pause));
             }
+            // The next block would miss all that has arrived during the sync, and the clients of
+            // this block would also wait for the sync of the next vote.
+            self.collects_transactions = step.journal.was_commit_slow();
+            if self.collects_transactions {
+                self.emit(Effect::SetTimer(Timer::AfterSlowCommit, Duration::ZERO));
+            }
         }
-        if self.phase == HeightPhase::Pausing {
+        if self.phase == HeightPhase::Pausing && !self.collects_transactions {
             let has_transactions = !self.awaits_report
                 && !self.mempool.has_nothing_ready()
                 && !self.waits_for_fuel(step.now);
@@ -231,7 +241,7 @@ impl Replica {
             peer_blocks::CHECK_PEERS_AFTER,
         ));
         let proposer = set.proposer(height, Round(0)).address;
-        let usual = self.config.timeouts;
+        let usual = self.latency.timeouts(self.config.timeouts);
         let first_round = self.proposers.first_round_timeouts(&proposer, &set, usual);
         self.consensus.set_first_round(first_round);
         self.consensus.start(height, &set, votes, wal, step.journal)
@@ -254,15 +264,18 @@ impl Replica {
                 {
                     self.proposers.proposal_arrived(step.now.unix);
                 }
+                self.latency.record_own_vote(&vote.vote, step.now.unix);
                 self.publish_lock(&vote.vote);
-                self.emit(Effect::Broadcast(Message::Vote(vote)));
+                self.send(NetworkCommand::Broadcast(Message::Vote(vote)));
             }
-            Action::PublishPolka(votes) => self.emit(Effect::Broadcast(Message::Polka(votes))),
+            Action::PublishPolka(votes) => {
+                self.send(NetworkCommand::Broadcast(Message::Polka(votes)))
+            }
             Action::PublishRound { skip: true, votes } => {
-                self.emit(Effect::Broadcast(Message::RoundSkipped(votes)));
+                self.send(NetworkCommand::Broadcast(Message::RoundSkipped(votes)));
             }
             Action::PublishRound { skip: false, votes } => {
-                self.emit(Effect::Broadcast(Message::RoundEnded(votes)));
+                self.send(NetworkCommand::Broadcast(Message::RoundEnded(votes)));
             }
             Action::PublishProposal(proposal) => {
                 self.proposed = Some(proposal);
@@ -302,7 +315,7 @@ impl Replica {
             && vote.height == self.next_height()
             && let Some(polka) = self.consensus.polka(vote.round, block)
         {
-            self.emit(Effect::Broadcast(Message::Polka(polka)));
+            self.send(NetworkCommand::Broadcast(Message::Polka(polka)));
         }
     }
 

@@ -52,7 +52,7 @@ impl Replica {
             ),
             (
                 "the missing transactions of a block are being fetched",
-                self.halted || self.candidates.is_fetching_all(),
+                self.fetching == self.missing_outlines(),
             ),
             ("every effect was returned", self.effects.is_empty()),
         ]

@@ -76,16 +76,12 @@ pub enum Timer {
     Idle(Height),
     /// Lets transactions end that pause, although a report is still on its way.
     DelayedReport(Height),
+    /// The transactions that arrived during a slow commit are in the mempool.
+    AfterSlowCommit,
     /// Checks whether other nodes are ahead.
     BlockSync(Height),
     /// Asks the signer again for what it has not signed.
     Signer,
-    /// Requests the missing data of this block again.
-    Refetch {
-        block: BlockHash,
-        /// The number of open requests that are allowed then.
-        requests_max: usize,
-    },
     /// The time in this block's header has come.
     BlockTimeReached(BlockHash),
     /// Announces transactions that clients gave this node and that are in no block yet, since the gossip may have been lost.
@@ -96,7 +92,7 @@ pub enum Timer {
     Fuel,
 }
 
-/// What the links allow, as the [sender of envelopes](super::envelope_sender) has measured it.
+/// What the links allow, as the network core has measured it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pace {
     /// How many bytes of transactions the replica may have released for gossip since its start.
@@ -137,16 +133,6 @@ pub enum Input {
         peer: PublicKey,
         ids: Vec<TxId>,
     },
-    /// More of the answer to [`Effect::FetchBodies`] or [`Effect::FetchProposal`] has arrived.
-    ReceivingBlockData {
-        block: BlockHash,
-        bytes: u64,
-    },
-    /// More of the answer to [`Effect::FetchBlocks`] has arrived.
-    ReceivingBlocks {
-        peer: PublicKey,
-        bytes: u64,
-    },
     Message {
         /// The peer that forwarded the message.
         from: PublicKey,
@@ -160,20 +146,8 @@ pub enum Input {
         from_validator: bool,
     },
     /// Transactions that were requested for a block.
-    Bodies {
-        block: BlockHash,
-        transactions: Vec<VerifiedTransaction>,
-    },
-    /// A peer has reported its last block.
-    PeerHead {
-        /// The peer's node key.
-        peer: PublicKey,
-        height: Height,
-        block: BlockHash,
-        /// Whether the certificate was verified, as far as this node knows the validators of that height. A peer at the genesis has
-        /// nothing to prove.
-        proven: bool,
-    },
+    Bodies(Vec<VerifiedTransaction>),
+    PeerHead(PeerHead),
     /// All approvals of upgrades that this node has. The caller stores them and repeats this input.
     UpgradeApprovals(ApprovalPool),
     PeerDisconnected(PublicKey),
@@ -186,46 +160,53 @@ pub enum Input {
     },
 }
 
-/// Which validators to ask for a block's missing data.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FetchTargets {
-    /// All other validators, in the order in which to ask them. Other peers come after them.
-    pub validators: Vec<PublicKey>,
-    /// How many of them, from the first on, have the block: they voted for it, or proposed it.
-    pub holder_count: usize,
-    /// Ask more peers only while there are fewer open requests for the block.
-    pub requests_max: usize,
+/// The last block that a peer has reported.
+#[derive(Clone, Copy, Debug)]
+pub struct PeerHead {
+    pub peer: PublicKey,
+    pub height: Height,
+    pub block: BlockHash,
+    /// Whether the certificate was verified, as far as this node knows the validators of that
+    /// height. A peer at the genesis has nothing to prove.
+    pub proven: bool,
 }
 
-/// Something that the runtime must do. Effects must be applied in order.
+/// What this node lacks of a block of the current height.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MissingData {
+    pub block: BlockHash,
+    pub part: MissingPart,
+    /// The validators that have voted for the block, and then its proposer.
+    pub holders: Vec<PublicKey>,
+    pub has_quorum_support: bool,
+    /// Whether transactions for this node wait at a validator.
+    pub is_gossip_delayed: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum MissingPart {
+    /// The proposal of the round in which a quorum has voted for the block.
+    Proposal(Height, Round),
+    /// The ids are in ascending order.
+    Bodies(Vec<TxId>),
+}
+
+/// Committed blocks that this node lacks.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MissingBlocks {
+    pub from: Height,
+    /// The peers that claim to have the first one. Those that have proven it come first.
+    pub holders: Vec<PublicKey>,
+    pub is_far_behind: bool,
+}
+
+/// What the replica asks of the network core.
 #[derive(Clone, Debug)]
-pub enum Effect {
+pub enum NetworkCommand {
     Broadcast(Message),
-    /// Return this timer as an input after the given time.
-    SetTimer(Timer, Duration),
-    /// Fetch the proposal of a block that a quorum voted for. The effect is repeated several times a second until the proposal arrives as
-    /// [`Input::Message`].
-    FetchProposal {
-        targets: FetchTargets,
-        height: Height,
-        /// The round in which a quorum voted for the block.
-        round: Round,
-        block: BlockHash,
-    },
-    /// Fetch the bodies of transactions. The effect is repeated several times a second until all are here.
-    FetchBodies {
-        targets: FetchTargets,
-        /// The block that needs them.
-        block: BlockHash,
-        missing: Vec<TxId>,
-    },
-    /// Fetch committed blocks from a peer. [`Input::Blocks`] must follow, even if there are none.
-    FetchBlocks {
-        from: PublicKey,
-        /// The height of the first block.
-        height: Height,
-        max: u32,
-    },
+    /// All that is missing of the current height's blocks. It replaces the previous list.
+    FetchProposed(Vec<MissingData>),
+    FetchBlocks(MissingBlocks),
     /// Gossip these transactions of this node's clients. It had committed the snapshot height `epoch` last when it accepted them.
     Gossip {
         transactions: Vec<VerifiedTransaction>,
@@ -243,6 +224,14 @@ pub enum Effect {
         peer: PublicKey,
         transactions: Vec<(Height, VerifiedTransaction)>,
     },
+}
+
+/// Something that the runtime must do. Effects must be applied in order.
+#[derive(Clone, Debug)]
+pub enum Effect {
+    Network(NetworkCommand),
+    /// Return this timer as an input after the given time.
+    SetTimer(Timer, Duration),
     /// A block is final and durable.
     Committed(Arc<Committed>),
     /// Transactions have entered the mempool, or left it without being in a block.

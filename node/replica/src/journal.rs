@@ -33,6 +33,11 @@ pub trait Journal {
     /// It may return earlier, if the next call and the effects of the step wait for the block.
     fn commit(&mut self, block: &CommittedBlock) -> Result<(), JournalError>;
 
+    /// Whether the last commit has waited so long for the disk that inputs have piled up.
+    fn was_commit_slow(&self) -> bool {
+        false
+    }
+
     /// Like [`Self::commit`]. A journal that only encodes the block can spare its clone.
     fn commit_parts(
         &mut self,

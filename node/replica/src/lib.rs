@@ -22,13 +22,11 @@
 //! certified block whose rules it lacks, and then names the version that it needs.
 
 pub mod alarm;
-mod arrival;
 mod candidates;
 pub mod consensus;
 mod corruption;
 pub mod digest_map;
 mod early;
-pub mod envelope_sender;
 pub mod evidence;
 pub mod fair_queue;
 pub mod filter;
@@ -37,6 +35,7 @@ mod inputs;
 mod invariants;
 mod io;
 pub mod journal;
+mod latency;
 pub mod malachite_context;
 pub mod mempool;
 pub mod message;
@@ -47,7 +46,6 @@ mod recent_votes;
 mod refusal;
 pub mod remote;
 mod reporting;
-pub mod router;
 pub mod signature_cache;
 pub mod signer;
 mod startup;
@@ -61,7 +59,10 @@ mod waiting;
 
 pub use alarm::Alarm;
 pub use consensus::{ConsensusError, Timeouts, TimerId};
-pub use io::{Committed, Config, Effect, FetchTargets, Input, Now, Pace, Start, Timer};
+pub use io::{
+    Committed, Config, Effect, Input, MissingBlocks, MissingData, MissingPart, NetworkCommand, Now,
+    Pace, PeerHead, Start, Timer,
+};
 pub use journal::{Journal, JournalError};
 #[doc(hidden)]
 pub use malachite_context as library_types;
@@ -75,6 +76,7 @@ use consensus::Consensus;
 use early::EarlyMessages;
 use inputs::peer_blocks::BlockSync;
 use io::StepContext;
+use latency::QuorumLatency;
 use ledger::{
     block::CertifiedHeader,
     hash::{Address, BlockHash, TxId},
@@ -131,6 +133,11 @@ pub struct Replica {
     late_block: Option<BlockHash>,
     execution_timer: ExecutionTimer,
     proposers: Proposers,
+    latency: QuorumLatency,
+    /// What the network core was last asked to fetch.
+    fetching: Vec<inputs::bodies::MissingOutline>,
+    /// Whether [`Timer::AfterSlowCommit`] is set.
+    collects_transactions: bool,
     /// Messages of heights that have not begun here: of the next one, and during a pause also of the one after it. Others send these only
     /// once, so a node that is one height late needs to keep them.
     early: BTreeMap<Height, EarlyMessages>,
@@ -203,6 +210,9 @@ impl Replica {
             late_block: None,
             execution_timer: ExecutionTimer::new(stopwatch, config.timeouts.propose),
             proposers: Proposers::default(),
+            latency: QuorumLatency::default(),
+            fetching: Vec::new(),
+            collects_transactions: false,
             early: BTreeMap::new(),
             recent_votes: RecentVotes::default(),
             effects: Vec::new(),
@@ -307,10 +317,6 @@ impl Replica {
             Input::Pace(pace) => self.set_pace(pace, step.now),
             Input::Announced { peer, ids } => self.ask_for_announced(peer, ids),
             Input::Wanted { peer, ids } => self.resend(peer, &ids),
-            Input::ReceivingBlockData { block, bytes } => {
-                self.candidates.record_download(&block, bytes);
-            }
-            Input::ReceivingBlocks { peer, bytes } => self.block_sync.record_progress(&peer, bytes),
             Input::Message { from, message } => self.receive(from, message, step)?,
             Input::GossipedTransactions {
                 transactions,
@@ -324,13 +330,8 @@ impl Replica {
                 self.receive_bodies(&transactions, step)?;
                 self.add_gossiped_transactions(transactions, source);
             }
-            Input::Bodies { transactions, .. } => self.receive_bodies(&transactions, step)?,
-            Input::PeerHead {
-                peer,
-                height,
-                block,
-                proven,
-            } => self.receive_peer_head(peer, (height, block), proven),
+            Input::Bodies(transactions) => self.receive_bodies(&transactions, step)?,
+            Input::PeerHead(head) => self.receive_peer_head(head),
             Input::UpgradeApprovals(approvals) => {
                 self.upgrade_approvals = approvals;
                 let may_begin =
@@ -370,9 +371,14 @@ impl Replica {
         self.effects.push(effect);
     }
 
+    fn send(&mut self, command: NetworkCommand) {
+        self.emit(Effect::Network(command));
+    }
+
     /// Ends a step. This is the only way for effects to leave the replica.
     fn finish(&mut self, step: &mut StepContext<'_>) -> Result<Vec<Effect>, ConsensusError> {
         self.run_consensus(step)?;
+        self.fetch_missing_data();
         self.execution_timer.end_step(step.now.unix);
         self.consensus.sync_signatures(step.journal)?;
         Ok(std::mem::take(&mut self.effects))

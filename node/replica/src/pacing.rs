@@ -1,11 +1,11 @@
 //! Releases the transactions of this node's clients for gossip, as far as the credit of the
-//! [sender of envelopes](super::envelope_sender) allows, and repairs gossip that was lost.
+//! network core allows, and repairs gossip that was lost.
 //!
 //! A transaction is not proposed before the credit covers it, because a quorum would have to fetch it.
 
 use super::{
     Replica,
-    io::{Effect, Now, Pace, Timer},
+    io::{Effect, NetworkCommand, Now, Pace, Timer},
     mempool::Source,
     message::{NOTICE_IDS_MAX, REPEATED_BYTES_MAX},
 };
@@ -91,7 +91,7 @@ impl Replica {
                 self.allow_proposing(transaction.clone());
             }
         }
-        self.emit(Effect::Gossip {
+        self.send(NetworkCommand::Gossip {
             transactions,
             epoch,
         });
@@ -115,7 +115,7 @@ impl Replica {
         let room = NOTICE_IDS_MAX - due.len();
         due.extend(self.mempool.take_due_announcements(room, has_new_peer));
         if !due.is_empty() {
-            self.emit(Effect::Announce(due));
+            self.send(NetworkCommand::Announce(due));
         }
         self.emit(Effect::SetTimer(Timer::Announce, ANNOUNCE_EVERY));
     }
@@ -123,7 +123,7 @@ impl Replica {
     pub(crate) fn ask_for_announced(&mut self, peer: PublicKey, mut ids: Vec<TxId>) {
         ids.retain(|id| self.mempool.get(id).is_none());
         if !ids.is_empty() && !self.mempool.is_full() {
-            self.emit(Effect::Ask { peer, ids });
+            self.send(NetworkCommand::Ask { peer, ids });
         }
     }
 
@@ -139,6 +139,6 @@ impl Replica {
                 transactions.push((epoch, transaction));
             }
         }
-        self.emit(Effect::Resend { peer, transactions });
+        self.send(NetworkCommand::Resend { peer, transactions });
     }
 }

@@ -4,7 +4,7 @@ use crate::{
     Replica,
     candidates::Validity,
     consensus::ConsensusError,
-    io::{Effect, StepContext},
+    io::{NetworkCommand, StepContext},
     malachite_context,
     message::{Message, PROPOSAL_TRANSACTIONS_MAX, WalRecord},
 };
@@ -210,6 +210,8 @@ impl Replica {
             let block = self.candidates.block(&p.proposal.block)?;
             Some(Message::Proposal(p, Box::new(block.as_ref().into())))
         });
-        self.effects.extend(message.map(Effect::Broadcast));
+        if let Some(message) = message {
+            self.send(NetworkCommand::Broadcast(message));
+        }
     }
 }

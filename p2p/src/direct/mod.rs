@@ -37,7 +37,7 @@ use std::{
     task::{Context, Poll},
 };
 
-/// A connected peer that gets consensus messages.
+/// A connected peer.
 #[derive(Clone, Debug)]
 pub struct Link {
     pub peer: Peer,
@@ -46,6 +46,8 @@ pub struct Link {
     pub is_flooding: bool,
     /// The version of the peer protocol. `None` until the peer has said which ones it speaks.
     pub protocol: Option<u32>,
+    /// Whether it gets consensus messages in any way.
+    pub receives_gossip: bool,
     /// `None` if only gossip reaches the peer.
     pub direct: Option<DirectLink>,
 }

@@ -29,6 +29,8 @@ use std::{
 
 /// After this many failed dials, a peer is also dialled at the addresses that others know.
 const MOVED_AFTER_ATTEMPTS: u32 = 2;
+/// The dials that begin in one tick. With more, the handshakes of a large network time out.
+const DIALS_PER_TICK_MAX: usize = 8;
 
 /// An address to stay connected to.
 struct Target {
@@ -185,15 +187,26 @@ impl Task {
         let targets = &mut configured.targets;
         let busy = targets.values().filter(|t| t.schedule.next_try.is_none());
         dialled.extend(busy.flat_map(Target::peers));
-        for (&number, target) in targets.iter_mut() {
+        // Each node begins with the peers after its own id, so two rarely dial each other at once.
+        let mut due = Vec::from_iter(targets.iter_mut().filter(|(_, target)| {
+            target.schedule.is_due(now)
+                && !target.peers().any(|peer| self.connections.contains(&peer))
+        }));
+        let local = Some(self.local);
+        due.sort_by_key(|(_, target)| {
+            (target.schedule.next_try, target.named < local, target.named)
+        });
+        let mut room = DIALS_PER_TICK_MAX;
+        for (&number, target) in due {
             // A peer may be configured with several addresses. A second connection would look as if
             // the peer had lost the first.
-            let is_taken = |peer| self.connections.contains(&peer) || dialled.contains(&peer);
+            let is_taken = |peer| dialled.contains(&peer);
             let is_shut_out = |peer: PeerId| !self.shared.admission.may_dial(&peer);
             let is_removed = target.named.is_some() && target.peers().all(is_shut_out);
-            if !target.schedule.is_due(now) || target.peers().any(is_taken) || is_removed {
+            if room == 0 || target.peers().any(is_taken) || is_removed {
                 continue;
             }
+            room -= 1;
             target.schedule.begin(now);
             dialled.extend(target.peers());
             let address = target.address.clone();

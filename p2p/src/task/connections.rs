@@ -197,16 +197,19 @@ impl Task {
     pub(super) fn update_links(&self) {
         let streams = self.swarm.behaviour().direct.inner.as_ref();
         let announced = self.connections.0.iter().filter(|(_, c)| c.announced);
-        let links = announced.filter_map(|(id, connected)| {
+        let configured: BTreeSet<PeerId> = self.dialing.configured.peers().collect();
+        let links = announced.map(|(id, connected)| {
             let direct = streams.and_then(|streams| streams.link(id));
-            let is_reached = direct.is_some() || connected.subscribed.contains(&Channel::Consensus);
-            is_reached.then(|| Link {
+            let receives_gossip =
+                direct.is_some() || connected.subscribed.contains(&Channel::Consensus);
+            Link {
+                receives_gossip,
                 peer: connected.peer,
-                is_configured: self.dialing.is_configured(id),
+                is_configured: configured.contains(id),
                 is_flooding: self.audience.is_flooding(id),
                 protocol: connected.software.is_some().then_some(connected.protocol),
                 direct,
-            })
+            }
         });
         self.shared.links.send_replace(links.collect());
     }

@@ -184,8 +184,10 @@ impl Task {
     pub(super) fn reserve_places(&mut self) {
         let configured = self.dialing.configured.peers();
         let peers = configured.chain(self.dialing.preferred.iter().copied());
-        let limiter = &mut self.swarm.behaviour_mut().incoming;
-        limiter.set_preferred(peers);
+        let behaviour = self.swarm.behaviour_mut();
+        let reserved = behaviour.incoming.set_preferred(peers);
+        *behaviour.limits.limits_mut() =
+            crate::behaviour::connection_limits(&self.limits, reserved);
     }
 
     /// Applies the last call of [`crate::Network::prefer`], if there was one.

@@ -110,8 +110,8 @@ impl Simulation {
                 arrivals.push((first.packet, first.delay_us));
                 continue;
             }
-            if let Packet::Answer(request, answer) = &first.packet {
-                let progress = Packet::AnswerPart(*request, answer.block(), part);
+            if let Packet::Answer(request, _) = &first.packet {
+                let progress = Packet::AnswerPart(*request, part);
                 arrivals.push((progress, first.delay_us));
             }
             queue.push_front(first);

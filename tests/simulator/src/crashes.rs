@@ -1,7 +1,8 @@
 //! Crashes and restarts of nodes. A crashed node can lose its data.
 
-use super::{EPOCH_MS, Event, Node, Simulation, Violation, sync::SyncProcess};
+use super::{EPOCH_MS, Event, Node, Simulation, Violation, driver::Driver, sync::SyncProcess};
 use ledger::units::{Height, TimestampMs};
+use node_network::NetworkInput;
 use node_sync::planner::Stage;
 use replica::{Config, Input, Replica, Timeouts, VotingStart, filter::MessageFilter};
 use std::{ops::Range, time::Duration};
@@ -49,10 +50,11 @@ impl Simulation {
         let this = &mut self.nodes[node];
         this.started = started;
         this.process = Some(process);
-        this.awaits_blocks.clear();
+        this.driver = Driver::new(&this.key, self.origin.chain);
         this.filter = MessageFilter::default();
         this.disk.crash_in = self.world.crash_every.map(|n| self.random.below(n));
-        self.schedule(0, Event::AskHeads { node, started });
+        self.schedule(0, Event::ReportStatus { node, started });
+        self.connect(self.others(node).map(|peer| (node, peer)));
     }
 
     pub(super) fn start_replica(&mut self, node: usize) -> Result<(), Violation> {
@@ -72,6 +74,12 @@ impl Simulation {
             mempool: self.world.mempool,
             signatures: self.signatures.clone(),
         };
+        let begin = NetworkInput::Begin {
+            height: start.state.height(),
+            sets: start.state.validators().clone(),
+            incarnation: self.nodes[node].started,
+        };
+        let heads = self.step_core(node, begin)?;
         let now = self.now(node);
         let this = &mut self.nodes[node];
         let stopwatch = this.machine.stopwatch();
@@ -81,9 +89,10 @@ impl Simulation {
             this.replica = Some(replica);
             effects
         });
-        self.start_sender(node);
-        self.start_router(node);
         self.end_step(node, result)?;
+        for head in heads {
+            self.step(node, head)?;
+        }
         self.update_pace(node)?;
         if self.nodes[node].process.is_some() {
             self.begin_stage(node, Stage::Running)?;
@@ -129,7 +138,12 @@ impl Simulation {
             return 0..0;
         }
         let first_observer = self.world.genesis_validators();
-        first_observer - outage.validators..first_observer + self.world.observers
+        let observers = if outage.has_observers {
+            self.world.observers
+        } else {
+            0
+        };
+        first_observer - outage.validators..first_observer + observers
     }
 
     pub(super) fn crash(&mut self, node: usize) {

@@ -1,10 +1,12 @@
 //! Gives a replica an input, checks its invariants, and applies its effects.
 
-use super::{Event, Node, Simulation, Violation, disk::Disk, fetching::Fetch};
-use ledger::{keys::PublicKey, transaction::VerifiedTransaction, units::Height};
+use super::{Event, Node, Simulation, Violation, disk::Disk};
+use ledger::keys::PublicKey;
+use node_network::{FetchVerdict, NetworkInput, Packet};
 use replica::{
-    Alarm, ConsensusError, Effect, Input, Now, Replica, envelope_sender::EnvelopeSender,
-    message::Message, signer::is_signed_for,
+    Alarm, ConsensusError, Effect, Input, NetworkCommand, Now, Replica,
+    message::Message,
+    signer::{is_signed_for, signer},
 };
 use std::fmt;
 
@@ -15,13 +17,22 @@ impl Simulation {
 
     /// Gives a replica an input, unless it is a message that a real node would filter out.
     pub(super) fn step_filtered(&mut self, node: usize, input: Input) -> Result<(), Violation> {
-        match &input {
-            Input::Message { from, message } if !self.passes_filter(node, from, message) => Ok(()),
-            _ => self.step(node, input),
+        match input {
+            Input::Message { from, message } => {
+                self.receive_message(node, from, message, false).map(drop)
+            }
+            input => self.step(node, input),
         }
     }
 
-    fn passes_filter(&mut self, node: usize, from: &PublicKey, message: &Message) -> bool {
+    /// Returns whether the message was new, and signed by those who may sign it.
+    pub(super) fn receive_message(
+        &mut self,
+        node: usize,
+        from: PublicKey,
+        message: Message,
+        by_gossip: bool,
+    ) -> Result<bool, Violation> {
         let now = self.now(node);
         let Node {
             replica: Some(replica),
@@ -29,24 +40,47 @@ impl Simulation {
             ..
         } = &mut self.nodes[node]
         else {
-            return false;
+            return Ok(false);
         };
         let current = replica.state().height().next();
-        let is_forged = match message {
+        let is_forged = match &message {
             Message::Proposal(signed, compact) => !is_signed_for(&signed.proposal, compact),
             _ => false,
         };
         if is_forged || message.height() > current.next() {
             // The replica must handle these itself.
-            return true;
+            return self
+                .step(node, Input::Message { from, message })
+                .map(|()| false);
         }
+        let sets = replica.state().validators();
+        let set = match message.height().cmp(&current) {
+            std::cmp::Ordering::Less => &sets.current,
+            std::cmp::Ordering::Equal => &sets.next,
+            std::cmp::Ordering::Greater => &sets.after_next,
+        };
         let at = (current, replica.round());
-        let wanted = filter.is_wanted(message, at, now);
-        if wanted {
-            filter.record_passed(message, at, now);
-            self.relay(node, from, message);
+        let is_wanted = filter.is_wanted(&message, at, now);
+        // No simulated node forges a signature.
+        let is_relayed = is_wanted && signer(&message, set, |_, _, _| true).is_ok();
+        if is_wanted {
+            filter.record_passed(&message, at, now);
         }
-        wanted || self.world.unfiltered
+        if is_relayed {
+            let packet = Packet::Message(message.clone());
+            self.step_core(
+                node,
+                NetworkInput::Packet {
+                    from,
+                    packet,
+                    by_gossip,
+                },
+            )?;
+        }
+        if is_wanted || self.world.unfiltered {
+            self.step(node, Input::Message { from, message })?;
+        }
+        Ok(is_relayed)
     }
 
     /// Lets a replica do something, if it runs, and carries out its effects.
@@ -128,7 +162,10 @@ impl Simulation {
             if self.nodes[node].replica.is_none() {
                 return Ok(());
             }
-            has_voted |= matches!(effect, Effect::Broadcast(Message::Vote(_)));
+            has_voted |= matches!(
+                effect,
+                Effect::Network(NetworkCommand::Broadcast(Message::Vote(_)))
+            );
             self.apply_effect(node, effect)?;
         }
         if has_voted {
@@ -140,22 +177,7 @@ impl Simulation {
 
     fn apply_effect(&mut self, node: usize, effect: Effect) -> Result<(), Violation> {
         match effect {
-            Effect::Broadcast(Message::Proposal(..)) if self.world.silent_proposer && node == 0 => {
-            }
-            Effect::Broadcast(message) => {
-                self.note(format_args!("node {node} sends {}", Summary(&message)));
-                self.add_to_trace(&ledger::codec::encode(&message));
-                self.check_signed_once(&message)?;
-                if matches!(message, Message::Proposal(..)) {
-                    self.update_sender(node, EnvelopeSender::flush);
-                }
-                self.route(node, |router, now| router.broadcast(message.clone(), now));
-                if let Message::Proposal(_, block) = &message {
-                    let transactions = block.transactions.len();
-                    self.update_sender(node, |sender, _| sender.record_proposal(transactions));
-                }
-                self.overhear(node, &message);
-            }
+            Effect::Network(command) => self.command_core(node, command)?,
             Effect::SetTimer(timer, after) => {
                 let Node { clock, started, .. } = self.nodes[node];
                 let event = Event::Timer {
@@ -165,41 +187,14 @@ impl Simulation {
                 };
                 self.schedule(self.busy_us(node) + clock.true_us(after), event);
             }
-            Effect::FetchProposal {
-                targets,
-                height,
-                round,
-                block,
-            } => {
-                let wanted = Fetch::Proposal(height, round, block);
-                self.fetch_from_some(node, &targets, &wanted);
-            }
-            Effect::FetchBodies {
-                targets,
-                block,
-                missing,
-            } => self.fetch_from_some(node, &targets, &Fetch::Bodies(block, missing)),
-            Effect::FetchBlocks { from, height, max } => {
-                self.fetch_blocks(node, from, Fetch::Blocks(height, max));
-            }
-            Effect::Gossip {
-                transactions,
-                epoch,
-            } => self.gossip(node, transactions, epoch),
-            Effect::Announce(pending) => {
-                self.remember_gossiped(pending.iter().map(|(_, one)| one));
-                self.update_sender(node, |sender, now| sender.announce(pending, now));
-            }
-            Effect::Ask { peer, ids } => self.update_sender(node, |s, _| s.ask(&peer, ids)),
-            Effect::Resend { peer, transactions } => {
-                self.remember_gossiped(transactions.iter().map(|(_, one)| one));
-                self.update_sender(node, |sender, _| sender.resend(&peer, transactions));
-            }
             Effect::Committed(committed) => {
-                self.follow_chain(node);
                 self.check_commit(node, &committed)?;
                 self.record_block_statuses(node, &committed.block);
-                self.route_commit(node, &committed);
+                let sets = committed.executed.state.validators().clone();
+                self.step_core(
+                    node,
+                    NetworkInput::Committed(committed.certificate.clone(), sets),
+                )?;
                 self.take_snapshot(node, &committed);
                 self.misbehave(node);
             }
@@ -217,6 +212,7 @@ impl Simulation {
             }
             Effect::Alarm(alarm) => return Err(self.unexpected(node, format!("{alarm:?}"))),
             Effect::Fault { peer, what } => {
+                self.step_core(node, NetworkInput::Verdict(peer, FetchVerdict::Invalid))?;
                 let peer = self.nodes.iter().position(|other| other.public_key == peer);
                 self.check_accusation(node, peer.unwrap_or(usize::MAX), &what)?;
             }
@@ -224,15 +220,37 @@ impl Simulation {
         Ok(())
     }
 
-    /// Sends transactions that a node has accepted to all others.
-    fn gossip(&mut self, from: usize, transactions: Vec<VerifiedTransaction>, epoch: Height) {
-        let (transactions, epoch) = if self.is_malicious(from) {
-            self.falsify(from, transactions, epoch)
-        } else {
-            (transactions, epoch)
-        };
-        self.remember_gossiped(&transactions);
-        self.update_sender(from, |sender, now| sender.add(transactions, epoch, now));
+    fn command_core(&mut self, node: usize, mut command: NetworkCommand) -> Result<(), Violation> {
+        match &mut command {
+            NetworkCommand::Broadcast(Message::Proposal(..))
+                if self.world.silent_proposer && node == 0 =>
+            {
+                return Ok(());
+            }
+            NetworkCommand::Broadcast(message) => {
+                self.note(format_args!("node {node} sends {}", Summary(message)));
+                self.add_to_trace(&ledger::codec::encode(message));
+                self.check_signed_once(message)?;
+                self.overhear(node, message);
+            }
+            NetworkCommand::Gossip {
+                transactions,
+                epoch,
+            } => {
+                if self.is_malicious(node) {
+                    (*transactions, *epoch) =
+                        self.falsify(node, std::mem::take(transactions), *epoch);
+                }
+                self.remember_gossiped(&*transactions);
+            }
+            NetworkCommand::Announce(transactions)
+            | NetworkCommand::Resend { transactions, .. } => {
+                self.remember_gossiped(transactions.iter().map(|(_, one)| one));
+            }
+            _ => {}
+        }
+        self.step_core(node, NetworkInput::Command(command))
+            .map(drop)
     }
 }
 

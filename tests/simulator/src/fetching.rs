@@ -4,35 +4,36 @@ use super::{
     Event, Simulation, Violation,
     network::{Answer, Packet},
 };
-use ledger::{
-    block::CommittedBlock,
-    hash::{BlockHash, TxId},
-    keys::PublicKey,
-    units::{Height, Round},
-};
-use node_sync::{backfill::BlockRequest, heads::PeerStatus};
-use replica::{FetchTargets, Input};
+use ledger::{block::CommittedBlock, keys::PublicKey, units::Height};
+use node_network::{Fetched, Heartbeat, NetworkInput, OwnStatus, RequestId, STATUS_EVERY, Wanted};
+use node_sync::heads::PeerStatus;
+use replica::{Input, NotVoting, PeerHead, Replica};
 use snapshot::{manifest::ManifestId, sync::ChunkRequest};
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 /// Most blocks in one answer.
 const BLOCKS_AT_ONCE: usize = 16;
-/// As in a real node: how often it asks for the peers' heads, and when it gives up a request.
-const ASK_HEADS_EVERY_US: u64 = 1_000_000;
-const REQUEST_TIMEOUT_US: u64 = 10_000_000;
+/// No back-off lets a node send one peer the same request more often within a second.
+const REPEATS_PER_SECOND_MAX: u64 = 8;
 
 /// What a node requests from another one.
 #[derive(Clone, Debug)]
 pub(super) enum Fetch {
     /// The last block, and which blocks and snapshots the peer has.
     Head,
-    /// The proposal of a block that is not decided yet.
-    Proposal(Height, Round, BlockHash),
-    /// Some transactions of a block.
-    Bodies(BlockHash, Vec<TxId>),
-    /// Committed blocks: the first height, and the number of blocks.
-    Blocks(Height, u32),
+    /// What the replica lacks.
+    Data(Wanted),
     Object(SyncObject),
+}
+
+impl Fetch {
+    pub(super) fn for_sync(wanted: Wanted) -> Self {
+        match wanted {
+            Wanted::Header(height) => Self::Object(SyncObject::Header(height)),
+            Wanted::Blocks { from, max } => Self::Object(SyncObject::OldBlocks(from, max)),
+            other => Self::Data(other),
+        }
+    }
 }
 
 /// What the state machines of sync request. It travels as bytes, which they must verify.
@@ -41,103 +42,128 @@ pub(super) enum SyncObject {
     Header(Height),
     Manifest(ManifestId),
     Chunk(Box<ChunkRequest>),
-    OldBlocks(BlockRequest<usize>),
+    OldBlocks(Height, u32),
 }
 
 impl Simulation {
-    /// Asks the first source, and a random one if the replica allows more. It repeats the effect while something is missing.
-    pub(super) fn fetch_from_some(&mut self, asker: usize, targets: &FetchTargets, wanted: &Fetch) {
-        let (targets, asks_more) = (&targets.validators, targets.requests_max > 1);
-        let other = targets
-            .get(self.random.index(targets.len()))
-            .filter(|_| asks_more);
-        let peers: BTreeSet<&PublicKey> = targets.first().into_iter().chain(other).collect();
-        for peer in peers {
-            if let Some(peer) = self.index_of(peer) {
-                self.request(asker, peer, wanted.clone());
-            }
-        }
-    }
-
-    /// Requests blocks. The replica gets exactly one answer, which is empty after a timeout.
-    pub(super) fn fetch_blocks(&mut self, asker: usize, peer: PublicKey, wanted: Fetch) {
-        let number = self.next_number();
-        self.nodes[asker].awaits_blocks.insert(number, self.now_us);
-        let timeout = Event::GiveUp {
-            asker,
-            peer,
-            number,
-        };
-        self.schedule(REQUEST_TIMEOUT_US, timeout);
-        if let Some(peer) = self.index_of(&peer) {
-            self.send(asker, peer, Packet::Request(number, wanted));
-        }
-    }
-
-    pub(super) fn give_up(
-        &mut self,
-        asker: usize,
-        peer: PublicKey,
-        number: u64,
-    ) -> Result<(), Violation> {
-        let Some(progress_us) = self.nodes[asker].awaits_blocks.get(&number) else {
-            return Ok(());
-        };
-        if let after_us @ 1.. = (progress_us + REQUEST_TIMEOUT_US).saturating_sub(self.now_us) {
-            let timeout = Event::GiveUp {
-                asker,
-                peer,
-                number,
-            };
-            self.schedule(after_us, timeout);
-            return Ok(());
-        }
-        self.nodes[asker].awaits_blocks.remove(&number);
-        let blocks = Vec::new();
-        self.step(asker, Input::Blocks { peer, blocks })
-    }
-
-    pub(super) fn request(&mut self, asker: usize, peer: usize, wanted: Fetch) {
+    /// Returns the number of the request.
+    pub(super) fn request(&mut self, asker: usize, peer: usize, wanted: Fetch) -> u64 {
         let number = self.next_number();
         self.send(asker, peer, Packet::Request(number, wanted));
+        number
     }
 
-    /// Asks all peers for their heads, now and again until the node stops.
-    pub(super) fn ask_heads(&mut self, node: usize, started: u64) -> Result<(), Violation> {
-        if self.nodes[node].started != started || self.nodes[node].process.is_none() {
-            return Ok(());
+    pub(super) fn request_for_core(
+        &mut self,
+        asker: usize,
+        id: RequestId,
+        peer: PublicKey,
+        wanted: Fetch,
+    ) -> Result<(), Violation> {
+        if let Fetch::Data(wanted @ (Wanted::Bodies(_) | Wanted::Proposal(..))) = &wanted {
+            self.check_repeats(asker, (peer, wanted.clone()))?;
         }
-        let is_dialling = self.world.slow_dials && self.elapsed() == self.process(node).started_at;
-        self.schedule(ASK_HEADS_EVERY_US, Event::AskHeads { node, started });
-        for peer in self.others(node) {
-            if !is_dialling || self.random.chance(50) {
-                self.request(node, peer, Fetch::Head);
-            }
-        }
-        if self.nodes[node].replica.is_none() {
-            return Ok(());
-        }
-        self.ask_for_pause_if_behind(node);
-        self.update_pace(node)?;
-        // Peers that never answer other requests announce the newest head, which does exist.
-        let Some((&height, newest)) = self.chain.last_key_value() else {
-            return Ok(());
-        };
-        let block = newest.certificate.block;
-        for peer in 0..self.world.silent_peers {
-            let input = Input::PeerHead {
-                peer: PublicKey([peer; 32]),
-                height,
-                block,
-                proven: true,
-            };
-            self.send_as_stranger(node, input);
+        // Two nodes may share a key, and a peer cannot tell them apart.
+        let matching = self.nodes_of(&peer);
+        if let Some(peer) = matching.get(self.random.index(matching.len())) {
+            let number = self.request(asker, *peer, wanted);
+            self.nodes[asker].driver.requests.insert(number, id);
         }
         Ok(())
     }
 
+    fn check_repeats(
+        &mut self,
+        asker: usize,
+        request: (PublicKey, Wanted),
+    ) -> Result<(), Violation> {
+        let repeated = &mut self.nodes[asker].driver.repeated;
+        repeated.take_if(|(last, at_us, _)| *last != request || self.now_us > *at_us + 1_000_000);
+        let (.., count) = repeated.get_or_insert((request, self.now_us, 0));
+        *count += 1;
+        if *count > REPEATS_PER_SECOND_MAX {
+            return Err(self.unexpected(asker, "it repeats a request without a pause".into()));
+        }
+        Ok(())
+    }
+
+    /// Lets the core fetch something for a state machine of sync.
+    pub(super) fn fetch_for_sync(
+        &mut self,
+        node: usize,
+        ticket: u64,
+        wanted: Wanted,
+        holders: &[usize],
+    ) -> Result<(), Violation> {
+        let holders = holders
+            .iter()
+            .map(|peer| self.nodes[*peer].public_key)
+            .collect();
+        self.step_core(
+            node,
+            NetworkInput::Fetch {
+                ticket,
+                wanted,
+                holders,
+            },
+        )
+        .map(drop)
+    }
+
+    pub(super) fn request_status(&mut self, node: usize, peer: PublicKey) {
+        let is_dialling = self.world.slow_dials && self.elapsed() == self.process(node).started_at;
+        let matching = self.nodes_of(&peer);
+        // Peers that never answer other requests announce the newest head, which does exist.
+        if matching.is_empty()
+            && let Some((&height, newest)) = self.chain.last_key_value()
+        {
+            let head = PeerHead {
+                peer,
+                height,
+                block: newest.certificate.block,
+                proven: true,
+            };
+            self.send_as_stranger(node, Input::PeerHead(head));
+        }
+        for peer in matching {
+            if !is_dialling || self.random.chance(50) {
+                self.request(node, peer, Fetch::Head);
+            }
+        }
+    }
+
+    /// Tells a node's core its status, now and again until the node stops.
+    pub(super) fn report_status(&mut self, node: usize, started: u64) -> Result<(), Violation> {
+        if self.nodes[node].started != started || self.nodes[node].process.is_none() {
+            return Ok(());
+        }
+        self.schedule(
+            super::sync::micros(STATUS_EVERY),
+            Event::ReportStatus { node, started },
+        );
+        let is_behind = self.is_behind(node);
+        let claims_all = self.is_malicious(node) && self.world.lies.claims_all_blocks;
+        let this = &self.nodes[node];
+        let is_learning = |replica: &Replica| {
+            matches!(replica.why_not_voting(), Some(NotVoting::Learning { .. }))
+        };
+        let own = OwnStatus {
+            heartbeat: Heartbeat {
+                height: this.disk.height(),
+                earliest_block: if claims_all {
+                    Height(1)
+                } else {
+                    this.disk.earliest_block()
+                },
+                ..Heartbeat::default()
+            },
+            is_behind,
+            is_starting: this.replica.as_ref().is_none_or(is_learning),
+        };
+        self.drive(node, NetworkInput::OwnStatus(own))
+    }
+
     pub(super) fn answer(&mut self, node: usize, wanted: Fetch) -> Option<Answer> {
-        let peer = self.nodes[node].public_key;
         let disk = &self.nodes[node].disk;
         let replica = self.nodes[node].replica.as_ref();
         Some(match wanted {
@@ -154,18 +180,16 @@ impl Simulation {
                         .map(|(_, head)| Box::new(head.clone())),
                 )
             }
-            Fetch::Proposal(height, round, block) => Answer::Other(Input::Message {
-                from: peer,
-                message: replica?.proposal(height, round, &block)?,
-            }),
-            Fetch::Bodies(block, missing) => {
-                let body = |id| replica?.transaction(id).cloned();
-                Answer::Other(Input::Bodies {
-                    block,
-                    transactions: missing.iter().filter_map(body).collect(),
-                })
+            Fetch::Data(Wanted::Header(_)) => return None,
+            Fetch::Data(Wanted::Proposal(height, round, block)) => {
+                let found = replica.and_then(|replica| replica.proposal(height, round, &block));
+                Answer::Data(found.map_or(Fetched::Nothing, Fetched::Proposal))
             }
-            Fetch::Blocks(height, max) => {
+            Fetch::Data(Wanted::Bodies(missing)) => {
+                let body = |id| replica?.transaction(id).cloned();
+                Answer::Data(Fetched::Bodies(missing.iter().filter_map(body).collect()))
+            }
+            Fetch::Data(Wanted::Blocks { from: height, max }) => {
                 let block = |c: &Arc<CommittedBlock>| {
                     let block = Arc::new(c.block.clone().from_own_log());
                     (block, c.certificate.clone())
@@ -173,7 +197,7 @@ impl Simulation {
                 let blocks = disk.blocks_from(height).iter();
                 let count = BLOCKS_AT_ONCE.min(max as usize);
                 let blocks = blocks.take(count).map(block).collect();
-                Answer::Other(Input::Blocks { peer, blocks })
+                Answer::Data(Fetched::Blocks(blocks))
             }
             Fetch::Object(wanted) => {
                 let objects = self.serve(node, &wanted);
@@ -184,20 +208,13 @@ impl Simulation {
 
     pub(super) fn receive_answer_part(
         &mut self,
-        peer: usize,
         asker: usize,
         number: u64,
-        block: Option<BlockHash>,
         bytes: u64,
     ) -> Result<(), Violation> {
-        let peer = self.nodes[peer].public_key;
-        match (self.nodes[asker].awaits_blocks.get_mut(&number), block) {
-            (Some(progress_us), _) => {
-                *progress_us = self.now_us;
-                self.step(asker, Input::ReceivingBlocks { peer, bytes })
-            }
-            (None, Some(block)) => self.step(asker, Input::ReceivingBlockData { block, bytes }),
-            (None, None) => Ok(()),
+        match self.nodes[asker].driver.requests.get(&number) {
+            Some(id) => self.drive(asker, NetworkInput::Progress(*id, bytes)),
+            None => Ok(()),
         }
     }
 
@@ -213,23 +230,24 @@ impl Simulation {
         if number < self.nodes[asker].started {
             return Ok(());
         }
-        match answer {
-            Answer::Head(status, head) => self.receive_head(asker, peer, status, head.as_deref()),
-            Answer::Objects(wanted, objects) => self.receive_objects(asker, peer, wanted, objects),
-            Answer::Other(Input::Blocks { .. })
-                if self.nodes[asker].awaits_blocks.remove(&number).is_none() =>
-            {
-                Ok(())
+        match (answer, self.nodes[asker].driver.requests.remove(&number)) {
+            (Answer::Head(status, head), _) => {
+                self.receive_head(asker, peer, status, head.as_deref())
             }
-            // Requested messages skip the filter.
-            Answer::Other(input) => self.step(asker, input),
+            (Answer::Data(fetched), Some(id)) => {
+                self.drive(asker, NetworkInput::Answer(id, fetched))
+            }
+            (
+                Answer::Data(_)
+                | Answer::Objects(SyncObject::Header(_) | SyncObject::OldBlocks(..), _),
+                None,
+            ) => Ok(()),
+            (Answer::Objects(wanted, objects), id) => {
+                if let Some(id) = id {
+                    self.step_core(asker, NetworkInput::Answer(id, Fetched::ForCaller))?;
+                }
+                self.receive_objects(asker, peer, wanted, objects)
+            }
         }
-    }
-
-    /// The node with this key. If two nodes share the key, a random one of them, because a peer cannot tell them apart.
-    fn index_of(&mut self, key: &PublicKey) -> Option<usize> {
-        let has_key = |node: &usize| self.nodes[*node].public_key == *key;
-        let matching: Vec<usize> = (0..self.nodes.len()).filter(has_key).collect();
-        matching.get(self.random.index(matching.len())).copied()
     }
 }

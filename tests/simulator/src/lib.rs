@@ -6,7 +6,7 @@
 //! - The world: `world` has the settings, `swarm` chooses them from a seed, `findings` runs many.
 //! - A node: `effects` drives its replica and `sync` its state machines of sync, beside `disk`,
 //!   `clocks`, `machines`, `fetching` and `snapshots`. All that it sends goes through `network` and
-//!   `bandwidth`, its votes through `routing` before, and its transactions through `envelopes`.
+//!   `bandwidth`, as its network core decides (`driver`, `connections`, `gossip`).
 //! - What happens to it: `clients`, `load`, `programs`, `upgrades`, `partitions`, `crashes`,
 //!   `malicious` and `lies`.
 //! - The checks: `chain`, `accepted`, `statuses`, `pictures` and `recovery`.
@@ -16,12 +16,14 @@ mod bandwidth;
 mod chain;
 mod clients;
 mod clocks;
+mod connections;
 mod crashes;
 mod disk;
+mod driver;
 mod effects;
-mod envelopes;
 mod fetching;
 mod findings;
+mod gossip;
 mod lies;
 mod load;
 mod machines;
@@ -34,7 +36,6 @@ mod pictures;
 mod programs;
 mod random;
 mod recovery;
-mod routing;
 mod snapshots;
 mod statuses;
 mod swarm;
@@ -58,7 +59,8 @@ use bandwidth::Bottleneck;
 use chain::{Choice, Position};
 use clocks::Clock;
 use disk::Disk;
-use envelopes::{Gossiped, Sending};
+use driver::Driver;
+use gossip::Gossiped;
 use ledger::{
     block::CommittedBlock,
     hash::{Address, Domain, Hasher},
@@ -70,13 +72,13 @@ use ledger::{
 use load::LoadProgress;
 use machines::Machine;
 use network::{Link, Packet};
+use node_network::NetworkInput;
 use pictures::Submissions;
 use recovery::Progress;
 use replica::{
     Input, Now, Replica, Timer, filter::MessageFilter, message::CompactBlock,
     signature_cache::SignatureCache, status::StatusTable,
 };
-use routing::Routing;
 use snapshots::ChainArchive;
 use statuses::StatusRecord;
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
@@ -88,6 +90,8 @@ const SNAPSHOT_INTERVAL: u64 = 4;
 const EPOCH_MS: u64 = 1_700_000_000_000;
 /// More scheduled packets and timers than this show that they multiply.
 const EVENTS_MAX: usize = 100_000;
+/// A large network may have this many for each pair of nodes.
+const EVENTS_PER_PAIR_MAX: usize = 16;
 
 enum Event {
     Arrive {
@@ -103,24 +107,18 @@ enum Event {
         started: u64,
         timer: Timer,
     },
-    RouterTick {
+    Drive {
+        node: usize,
+        started: u64,
+        input: NetworkInput,
+    },
+    ReportPeers(usize),
+    ReportStatus {
         node: usize,
         started: u64,
     },
-    SenderTick {
-        node: usize,
-        started: u64,
-    },
-    AskHeads {
-        node: usize,
-        started: u64,
-    },
-    /// A request for blocks times out.
-    GiveUp {
-        asker: usize,
-        peer: PublicKey,
-        number: u64,
-    },
+    /// A busy node may be free for the next event that waits.
+    Resume(usize),
     /// A tick is void unless it is the last one that the node has scheduled.
     SyncTick {
         node: usize,
@@ -156,12 +154,9 @@ struct Node {
     replica: Option<Replica>,
     statuses: StatusTable,
     filter: MessageFilter,
-    routing: Routing,
-    sending: Sending,
+    driver: Driver,
     /// The number of its last start. Timers and requests from before it are void.
     started: u64,
-    /// The numbers of its open requests for blocks, and when each last made progress.
-    awaits_blocks: BTreeMap<u64, u64>,
     /// The last height that the node reported as committed.
     acknowledged: Height,
     /// The highest protocol version of its program.
@@ -176,8 +171,7 @@ impl Node {
         Self {
             public_key: key.public_key(),
             address: key.address(),
-            routing: Routing::new(&key.public_key()),
-            sending: Sending::new(&key, origin.chain),
+            driver: Driver::new(&key, origin.chain),
             key,
             disk: Disk::new(origin, &machine),
             machine,
@@ -188,7 +182,6 @@ impl Node {
             statuses: StatusTable::default(),
             filter: MessageFilter::default(),
             started: 0,
-            awaits_blocks: BTreeMap::new(),
             acknowledged: Height::GENESIS,
             protocol_max,
             approval: None,
@@ -209,6 +202,9 @@ pub struct Simulation {
     /// The malicious nodes come first, then the one whose key runs twice. Its twin comes last, so
     /// that the index of every other node is that of its key.
     nodes: Vec<Node>,
+    nodes_by_key: BTreeMap<PublicKey, Vec<usize>>,
+    /// The events that wait at busy nodes.
+    waiting_events: usize,
     /// By sender and receiver.
     links: Vec<Vec<Link>>,
     bottlenecks: BTreeMap<usize, Bottleneck>,
@@ -275,6 +271,8 @@ impl Simulation {
             sequence: 0,
             events: BTreeMap::new(),
             nodes: keys.zip(world.hardware()).map(node).collect(),
+            nodes_by_key: BTreeMap::new(),
+            waiting_events: 0,
             links: Vec::new(),
             bottlenecks: BTreeMap::new(),
             load: None,
@@ -294,6 +292,13 @@ impl Simulation {
             origin,
             world,
         };
+        for (index, node) in simulation.nodes.iter().enumerate() {
+            simulation
+                .nodes_by_key
+                .entry(node.public_key)
+                .or_default()
+                .push(index);
+        }
         simulation.links = simulation.good_links();
         simulation.let_clocks_drift();
         for i in 0..simulation.nodes.len() {
@@ -361,28 +366,26 @@ impl Simulation {
             return Err(self.unexpected(0, "nothing is scheduled".into()));
         };
         self.now_us = at_us;
-        if self.events.len() > EVENTS_MAX {
+        if self.events.len() + self.waiting_events
+            > EVENTS_MAX.max(EVENTS_PER_PAIR_MAX * self.nodes.len().pow(2))
+        {
             let seed = self.world.seed;
             return Err(Violation::Flood { seed });
         }
-        if let wait_us @ 1.. = self.wait_us(&event) {
-            self.schedule(wait_us, *event);
+        let Some(event) = self.unless_busy(*event) else {
             return Ok(());
-        }
-        match *event {
+        };
+        match event {
             Event::Arrive { from, to, packet } => self.receive(from, to, packet)?,
             Event::FromStranger(node, input) => self.step_filtered(node, input)?,
             Event::SendSegment(bottleneck) => self.send_segment(bottleneck),
             Event::Timer { node, started, .. } if self.nodes[node].started != started => {}
             Event::Timer { node, timer, .. } => self.step(node, Input::Timer(timer))?,
-            Event::RouterTick { node, started } => self.tick_router(node, started),
-            Event::AskHeads { node, started } => self.ask_heads(node, started)?,
-            Event::SenderTick { node, started } => self.tick_sender(node, started)?,
-            Event::GiveUp {
-                asker,
-                peer,
-                number,
-            } => self.give_up(asker, peer, number)?,
+            Event::Drive { node, started, .. } if self.nodes[node].started != started => {}
+            Event::Drive { node, input, .. } => self.drive(node, input)?,
+            Event::ReportPeers(node) => self.report_peers(node)?,
+            Event::ReportStatus { node, started } => self.report_status(node, started)?,
+            Event::Resume(_) => {}
             Event::SyncTick { node, number } => self.tick_sync(node, number)?,
             Event::BackfillTick { node, number } => self.tick_backfill(node, number)?,
             Event::BeginOutage => self.begin_outage(),

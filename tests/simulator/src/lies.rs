@@ -10,7 +10,7 @@ use ledger::{
     test_chain::{certified, validator_set},
     units::Height,
 };
-use replica::Input;
+use node_network::Fetched;
 use snapshot::{
     manifest::{Manifest, ManifestId},
     sync::Offer,
@@ -24,7 +24,7 @@ pub struct Lies {
     pub false_offer_ahead: Option<u64>,
     /// Whether they serve headers and snapshots of a chain on which they are the only validators.
     pub forges: bool,
-    /// Percentages of the blocks, headers, manifests and chunks that they withhold, and corrupt.
+    /// Percentages of the answers that they withhold, and corrupt.
     pub withheld_percent: u64,
     pub corrupted_percent: u64,
 }
@@ -66,18 +66,21 @@ impl Simulation {
                     status.snapshots.insert(0, offer);
                 }
             }
-            Answer::Objects(..) | Answer::Other(Input::Blocks { .. }) if withholds => return None,
+            Answer::Objects(..) | Answer::Data(_) if withholds => return None,
             Answer::Objects(_, objects) if corrupts && !objects.is_empty() => {
                 let object = self.random.index(objects.len());
                 let position = self.random.index(objects[object].len());
                 objects[object][position] ^= 1 << self.random.below(8);
             }
-            Answer::Other(Input::Blocks { blocks, .. }) if corrupts && !blocks.is_empty() => {
+            Answer::Data(Fetched::Bodies(bodies)) if corrupts => {
+                *bodies = Vec::from_iter(self.gossiped.values().next().cloned());
+            }
+            Answer::Data(Fetched::Blocks(blocks)) if corrupts && !blocks.is_empty() => {
                 let block = self.random.index(blocks.len());
                 let (_, certificate) = &mut blocks[block];
                 certificate.round.0 += 1;
             }
-            Answer::Objects(..) | Answer::Other(_) => {}
+            Answer::Objects(..) | Answer::Data(_) => {}
         }
         Some(answer)
     }
@@ -99,7 +102,7 @@ impl Simulation {
                 let block = LightBlock::decode(objects.first()?).ok()?;
                 *objects = vec![codec::encode(&self.forge_header(&block.header))];
             }
-            Answer::Objects(..) | Answer::Other(_) => {}
+            Answer::Objects(..) | Answer::Data(_) => {}
         }
         Some(())
     }

@@ -39,9 +39,11 @@ pub struct LoadReport {
     pub overhead_percent: u64,
     /// The longest that the ordinary client has waited for a payment through the first node.
     pub payment_ms_max: u64,
-    /// The pictures that were taken, and the complete reports of validators in them.
+    /// The pictures that were taken, and the complete reports in them.
     pub pictures: u64,
     pub reports: u64,
+    /// The complete reports of validators in the last picture.
+    pub validator_reports: u64,
     pub failed_rounds: u64,
     /// Whether all transactions were committed.
     pub is_complete: bool,
@@ -96,6 +98,16 @@ impl Simulation {
         self.run_until(|simulation| simulation.now_us >= ended_us + 10_000_000)?;
         let needed_bytes = progress.committed_bytes * (self.nodes.len() as u64 - 1);
         let open_payment_us = progress.payment.map_or(0, |(_, at_us)| ended_us - at_us);
+        let pictures = self.nodes[0]
+            .replica
+            .as_ref()
+            .and_then(|replica| replica.state().pictures());
+        let reports = pictures
+            .iter()
+            .flat_map(|pictures| &pictures.newest.reports);
+        let validator_reports = reports
+            .filter(|one| one.is_validator && one.is_complete)
+            .count() as u64;
         let report = self.finish()?;
         Ok(LoadReport {
             elapsed_ms: (ended_us - began_us) / 1000,
@@ -106,6 +118,7 @@ impl Simulation {
             pictures: report.snapshot_heights,
             reports: report.pictures,
             failed_rounds: report.failed_rounds,
+            validator_reports,
             is_complete,
         })
     }

@@ -14,6 +14,7 @@ use ledger::{
 };
 use replica::Stopwatch;
 use std::{
+    collections::VecDeque,
     sync::{
         Arc, OnceLock,
         atomic::{AtomicU64, Ordering::Relaxed},
@@ -85,6 +86,7 @@ pub(super) struct Machine {
     /// The work before the current step. The simulation's own reads of a state take no time.
     work_before_us: u64,
     busy_until_us: u64,
+    waiting: VecDeque<Event>,
 }
 
 impl Machine {
@@ -100,6 +102,7 @@ impl Machine {
             }),
             work_before_us: 0,
             busy_until_us: 0,
+            waiting: VecDeque::new(),
         }
     }
 
@@ -138,8 +141,13 @@ impl Simulation {
     pub(super) fn occupy(&mut self, node: usize) {
         let machine = &mut self.nodes[node].machine;
         let took_us = machine.meter.total_us() - machine.work_before_us;
-        machine.busy_until_us = machine.busy_until_us.max(self.now_us) + took_us;
+        self.occupy_for(node, took_us);
         self.report.executing_ms += took_us / 1000;
+    }
+
+    pub(super) fn occupy_for(&mut self, node: usize, took_us: u64) {
+        let machine = &mut self.nodes[node].machine;
+        machine.busy_until_us = machine.busy_until_us.max(self.now_us) + took_us;
     }
 
     /// For how much longer a node is busy.
@@ -150,17 +158,40 @@ impl Simulation {
             .saturating_sub(self.now_us)
     }
 
-    /// How long an event must wait for its node.
-    pub(super) fn wait_us(&self, event: &Event) -> u64 {
-        match *event {
+    /// Queues an event if its node is busy. Returns the event to handle now, if any.
+    pub(super) fn unless_busy(&mut self, event: Event) -> Option<Event> {
+        let node = match event {
+            Event::Resume(node) => return self.resume(node),
             Event::Arrive { to: node, .. }
             | Event::FromStranger(node, _)
             | Event::Timer { node, .. }
-            | Event::RouterTick { node, .. }
-            | Event::SenderTick { node, .. }
-            | Event::AskHeads { node, .. }
-            | Event::GiveUp { asker: node, .. } => self.busy_us(node),
-            _ => 0,
+            | Event::Drive { node, .. }
+            | Event::ReportStatus { node, .. } => node,
+            _ => return Some(event),
+        };
+        if self.nodes[node].machine.waiting.is_empty() {
+            match self.busy_us(node) {
+                0 => return Some(event),
+                busy_us => self.schedule(busy_us, Event::Resume(node)),
+            }
         }
+        self.nodes[node].machine.waiting.push_back(event);
+        self.waiting_events += 1;
+        None
+    }
+
+    fn resume(&mut self, node: usize) -> Option<Event> {
+        let busy_us = self.busy_us(node);
+        let waiting = &mut self.nodes[node].machine.waiting;
+        let event = if busy_us == 0 {
+            waiting.pop_front()
+        } else {
+            None
+        };
+        self.waiting_events -= usize::from(event.is_some());
+        if !waiting.is_empty() {
+            self.schedule(busy_us, Event::Resume(node));
+        }
+        event
     }
 }

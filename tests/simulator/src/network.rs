@@ -1,15 +1,17 @@
 //! Everything that travels between nodes: messages, requests and answers.
 //!
 //! Each node has one directed [`Link`] to each other node. A packet crosses exactly one link, which
-//! can lose, repeat and delay it. Only a node's router relays.
+//! can lose, repeat and delay it. Only a node's core relays.
 
 use super::{
     Event, Simulation, Violation,
     fetching::{Fetch, SyncObject},
+    gossip::GossipPayload,
 };
-use ledger::{block::CertifiedHeader, codec, hash::BlockHash, transaction::VerifiedTransaction};
+use ledger::{block::CertifiedHeader, codec, transaction::VerifiedTransaction};
+use node_network::{Fetched, Needs, NetworkInput, Transmission, Wanted};
 use node_sync::heads::PeerStatus;
-use replica::{Input, envelope_sender::Transmission, message::Message, router};
+use replica::{Input, message::Message};
 
 /// A request names its protocol and chain. A header comes with a certificate.
 const REQUEST_BYTES: usize = 150;
@@ -28,17 +30,20 @@ pub(super) struct Link {
 #[derive(Clone, Debug)]
 pub(super) enum Packet {
     Consensus(Message),
-    Stuck(router::Packet),
+    /// Any other packet of a direct stream.
+    Direct(node_network::Packet),
+    /// Copies have the same id.
+    Gossip(u64, GossipPayload),
     /// Of two greetings the one with the higher number counts.
-    Greeting(u64, router::Needs),
+    Greeting(u64, Needs),
     Envelopes(Transmission),
     Acknowledgement(u64),
     UpgradeApproval(VerifiedTransaction),
     /// A request, with a number that its answer repeats.
     Request(u64, Fetch),
     Answer(u64, Answer),
-    /// So many more bytes of the answer to a request have arrived, for this block if it has its data.
-    AnswerPart(u64, Option<BlockHash>, u64),
+    /// So many more bytes of the answer to a request have arrived.
+    AnswerPart(u64, u64),
 }
 
 impl Packet {
@@ -46,16 +51,22 @@ impl Packet {
     pub(super) fn bytes(&self) -> u64 {
         let bytes = match self {
             Self::Consensus(message) => codec::encode(message).len(),
-            Self::Stuck(packet) => codec::encode(packet).len(),
+            Self::Gossip(_, GossipPayload::Message(message)) => {
+                REQUEST_BYTES + codec::encode(&**message).len()
+            }
+            Self::Gossip(_, GossipPayload::Envelope(bytes)) => REQUEST_BYTES + bytes.len(),
+            Self::Direct(packet) => codec::encode(packet).len(),
             Self::Greeting(_, needs) => codec::encode(needs).len(),
             Self::UpgradeApproval(approval) => codec::encode(approval.signed()).len(),
-            Self::Request(_, Fetch::Bodies(_, ids)) => REQUEST_BYTES + size_of_val(&ids[..]),
+            Self::Request(_, Fetch::Data(Wanted::Bodies(ids))) => {
+                REQUEST_BYTES + size_of_val(&ids[..])
+            }
             Self::Request(..) => REQUEST_BYTES,
             Self::Envelopes(Transmission::Piece { range, .. }) => range.len() + PIECE_HEADER_BYTES,
             Self::Envelopes(Transmission::Notice(notice)) => codec::encode(notice).len(),
             Self::Envelopes(Transmission::Probe(_)) | Self::Acknowledgement(_) => size_of::<u64>(),
-            Self::Answer(_, Answer::Other(input)) => return bytes_of(input),
-            Self::Answer(_, Answer::Head(..)) => HEAD_BYTES,
+            Self::Answer(_, Answer::Data(fetched)) => return bytes_of(fetched),
+            Self::Answer(_, Answer::Head(_, head)) => REQUEST_BYTES + codec::encode(head).len(),
             Self::Answer(_, Answer::Objects(_, objects)) => {
                 REQUEST_BYTES + objects.iter().map(Vec::len).sum::<usize>()
             }
@@ -63,14 +74,24 @@ impl Packet {
         };
         bytes as u64
     }
+
+    /// The signatures of votes in it, or 1.
+    fn work(&self) -> u64 {
+        let votes = match self {
+            Self::Consensus(message) => message.votes().len(),
+            Self::Answer(_, Answer::Head(_, Some(head))) => head.certificate.signatures.len(),
+            _ => 1,
+        };
+        votes.max(1) as u64
+    }
 }
 
-fn bytes_of(input: &Input) -> u64 {
+fn bytes_of(fetched: &Fetched) -> u64 {
     let sum = |all: &[VerifiedTransaction]| all.iter().map(|one| one.encoded_bytes()).sum::<u64>();
-    match input {
-        Input::Message { message, .. } => codec::encode(message).len() as u64,
-        Input::Bodies { transactions, .. } => sum(transactions),
-        Input::Blocks { blocks, .. } => {
+    match fetched {
+        Fetched::Proposal(message) => codec::encode(message).len() as u64,
+        Fetched::Bodies(transactions) => sum(transactions),
+        Fetched::Blocks(blocks) => {
             let each = blocks.iter().map(|(block, _)| sum(&block.transactions));
             each.map(|bytes| bytes + HEAD_BYTES as u64).sum()
         }
@@ -83,17 +104,7 @@ pub(super) enum Answer {
     Head(PeerStatus, Option<Box<CertifiedHeader>>),
     /// The request, and the encoded objects.
     Objects(SyncObject, Vec<Vec<u8>>),
-    Other(Input),
-}
-
-impl Answer {
-    /// The proposed block whose transactions this has.
-    pub(super) const fn block(&self) -> Option<BlockHash> {
-        match self {
-            Self::Other(Input::Bodies { block, .. }) => Some(*block),
-            _ => None,
-        }
-    }
+    Data(Fetched),
 }
 
 impl Simulation {
@@ -137,21 +148,38 @@ impl Simulation {
         to: usize,
         packet: Packet,
     ) -> Result<(), Violation> {
-        let needs_replica = !matches!(packet, Packet::Request(..) | Packet::Answer(..));
+        let needs_replica = matches!(
+            packet,
+            Packet::Consensus(_)
+                | Packet::Gossip(..)
+                | Packet::Envelopes(_)
+                | Packet::UpgradeApproval(_)
+        );
         let receiver = &self.nodes[to];
         if receiver.process.is_none() || (needs_replica && receiver.replica.is_none()) {
             return Ok(());
         }
         self.report.messages += 1;
+        self.occupy_for(to, packet.work() * self.world.message_us);
         match packet {
             Packet::Consensus(message) => {
                 let from = self.nodes[from].public_key;
                 self.step_filtered(to, Input::Message { from, message })
             }
-            Packet::Stuck(stuck) => {
+            Packet::Gossip(id, payload) => self.receive_gossip(from, to, id, &payload),
+            Packet::Direct(packet) => {
+                if let node_network::Packet::Heartbeat(heartbeat) = &packet {
+                    self.record_heartbeat(to, from, heartbeat);
+                }
                 let from = self.nodes[from].public_key;
-                self.route(to, |router, now| router.help(&from, &stuck, now));
-                Ok(())
+                self.drive(
+                    to,
+                    NetworkInput::Packet {
+                        from,
+                        packet,
+                        by_gossip: false,
+                    },
+                )
             }
             Packet::Greeting(number, needs) => {
                 self.receive_greeting(from, to, number, needs);
@@ -159,9 +187,8 @@ impl Simulation {
             }
             Packet::Envelopes(transmission) => self.receive_transmission(from, to, transmission),
             Packet::Acknowledgement(probe) => {
-                let peer = self.nodes[from].public_key;
-                self.update_sender(to, |sender, now| sender.acknowledge(&peer, probe, now));
-                self.update_pace(to)
+                let from = self.nodes[from].public_key;
+                self.drive(to, NetworkInput::Acknowledged { from, probe })
             }
             Packet::UpgradeApproval(approval) => self.receive_approval(to, approval),
             Packet::Request(number, wanted) => {
@@ -171,9 +198,7 @@ impl Simulation {
                 }
                 Ok(())
             }
-            Packet::AnswerPart(number, block, bytes) => {
-                self.receive_answer_part(from, to, number, block, bytes)
-            }
+            Packet::AnswerPart(number, bytes) => self.receive_answer_part(to, number, bytes),
             Packet::Answer(number, answer) => self.receive_answer(from, to, number, answer),
         }
     }

@@ -18,9 +18,8 @@ const SPARE_ROUNDS: u64 = 3;
 const SILENCE_US_MAX: u64 = 120_000_000;
 /// Blocks that all honest nodes must commit after the faults.
 const BLOCKS_AFTER: u64 = 3;
-/// The time after the first new block in which everything must have settled, and the blocks. A
-/// snapshot can take half a minute each for a failed search, the pause after it, and a lying peer.
-const SETTLE_US_MAX: u64 = 120_000_000;
+/// The time after the first new block in which everything must have settled, and the blocks.
+const SETTLE_US_MAX: u64 = 60_000_000;
 const SETTLE_BLOCKS_MAX: u64 = 60;
 /// The faults end within this time after their last block, so at any step of a round.
 const END_WITHIN_US: u64 = 300_000;

@@ -207,8 +207,8 @@ impl Simulation {
             SyncObject::Header(height) => self
                 .header_or_later(node, *height)
                 .map(|block| codec::encode(&block)),
-            SyncObject::OldBlocks(request) => {
-                let blocks = disk.blocks_from(request.from).iter().zip(0..request.count);
+            SyncObject::OldBlocks(from, count) => {
+                let blocks = disk.blocks_from(*from).iter().zip(0..*count);
                 return blocks.map(|(block, _)| codec::encode(&**block)).collect();
             }
         };

@@ -78,6 +78,8 @@ impl World {
             memory: random.pick(&[None, Some(0), Some(1 << 18)]),
         };
         world.choose_sync(random);
+        world.message_us = random.pick(&[0, 0, 0, 200]);
+        world.older_peer = random.chance(20).then(|| random.pick(&[6, 8, 9]));
         world
     }
 
@@ -97,6 +99,7 @@ impl World {
                 from_height: random.pick(&[0, 0, 1, 2, 3, 5, 6]),
                 blocks: 4 + random.below(10),
                 validators: random.index(2),
+                has_observers: true,
             };
             self.observers = random.index(3);
             self.nodes += self.observers;

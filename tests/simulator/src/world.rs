@@ -42,6 +42,10 @@ pub struct World {
     /// So many of the last nodes have `slow_hardware`. The others execute in no time.
     pub slow_nodes: usize,
     pub slow_hardware: Hardware,
+    /// The time that a node needs for each packet, or for each vote in it.
+    pub message_us: u64,
+    /// The older version of the peer protocol that the last node speaks.
+    pub older_peer: Option<u32>,
     /// Each node crashes after a random number of disk operations below this. `None`: never.
     pub crash_every: Option<u64>,
     /// Percentage of crashes in which the node loses all data but its key.
@@ -89,12 +93,14 @@ pub struct World {
     pub log: Option<fn(fmt::Arguments<'_>)>,
 }
 
-/// The observers and the last validators of the genesis are down while the chain grows.
+/// The last validators of the genesis are down while the chain grows.
 #[derive(Clone, Copy, Debug)]
 pub struct Outage {
     pub from_height: u64,
     pub blocks: u64,
     pub validators: usize,
+    /// Whether the observers are down, too.
+    pub has_observers: bool,
 }
 
 /// How malicious validators behave.
@@ -141,6 +147,8 @@ impl World {
             clock_jumps: false,
             slow_nodes: 0,
             slow_hardware: Hardware::default(),
+            message_us: 0,
+            older_peer: None,
             crash_every: None,
             wipe_percent: 0,
             blocks_kept: None,

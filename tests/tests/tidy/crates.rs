@@ -16,6 +16,7 @@ fn crates_import_whom_they_may() {
         "node",
         "node-api",
         "node-folder",
+        "node-network",
         "node-sync",
         "replica",
         "p2p",
@@ -28,7 +29,7 @@ fn crates_import_whom_they_may() {
         "arc-malachitebft-core-types",
     ];
     let http = ["axum", "hyper", "utoipa"];
-    let rules: [(&str, &[&str], Vec<&str>); 13] = [
+    let rules: [(&str, &[&str], Vec<&str>); 14] = [
         ("ledger/core", &[], [&runtime[..], &consensus].concat()),
         (
             "snapshot",
@@ -47,6 +48,7 @@ fn crates_import_whom_they_may() {
                 "ledger",
                 "node-api",
                 "node-folder",
+                "node-network",
                 "node-sync",
                 "p2p",
                 "replica",
@@ -54,10 +56,11 @@ fn crates_import_whom_they_may() {
             ],
             [&consensus[..], &http, &["libp2p", "sled", "clap", "anyhow"]].concat(),
         ),
+        ("node/network", &["ledger", "replica"], runtime.to_vec()),
         ("node/replica", &["api-types", "ledger"], runtime.to_vec()),
         (
             "node/sync",
-            &["ledger", "replica", "snapshot"],
+            &["ledger", "node-network", "replica", "snapshot"],
             runtime.to_vec(),
         ),
         (
@@ -166,6 +169,7 @@ fn what_is_pure_stays_pure() {
     ];
     let is_pure = |file: &File| {
         file.is_within("node/replica/src/")
+            || file.is_within("node/network/src/")
             || file.is_within("node/sync/src/")
             || file.is_within("node/src/diagnosis/")
             || (file.is_within("ledger/core/src/") && !file.is_within("ledger/core/src/store"))

@@ -12,7 +12,7 @@ const COMMANDS: &str = "cli/src/commands";
 /// The allowed order of imports in each folder. A file or folder may import names further right, but not names further left. Names in the
 /// same braces must not import each other. Files that are not named come last, and may import each other. `mod.rs` and `lib.rs` may import
 /// everything.
-const ORDERS: [(&str, &str); 8] = [
+const ORDERS: [(&str, &str); 9] = [
     (
         "ledger/core/src",
         "test_engine > test_chain > {light, scratch_folder} > state > {block, envelope, movement, reference, upgrade} > meaning > {fees, hashed_report, program, validator_change} > transaction > {certificate, picture} > genesis > {members, validators} > {keys, store}",
@@ -30,6 +30,10 @@ const ORDERS: [(&str, &str); 8] = [
         "runtime > {api, diagnosis} > {directory, signer}",
     ),
     (
+        "node/network/src",
+        "downloads > io > status > {envelope_sender, fetcher, router} > packet",
+    ),
+    (
         "node/sync/src",
         "{planner, download} > trust > facts > backfill > {heads, rules}",
     ),
@@ -40,7 +44,7 @@ const ORDERS: [(&str, &str); 8] = [
     ),
     (
         "node/replica/src",
-        "heights > inputs > {envelope_sender, filter, router, pacing, proposal, reporting, status, validation} > io > {mempool, proposers} > {consensus, recent_votes} > \
+        "heights > inputs > {filter, pacing, proposal, reporting, status, validation} > io > {mempool, proposers} > {consensus, recent_votes} > \
          {candidates, early, evidence, remote, signer, startup, timing} > message",
     ),
     (

@@ -20,6 +20,7 @@ pub(super) struct Host {
     pub(super) has_signed: bool,
     pub(super) verified: SignatureCache,
     pub(super) timeouts: Timeouts,
+    pub(super) learned: Timeouts,
     /// The timeouts for the first round of the current height.
     pub(super) first_round: Timeouts,
     pub(super) actions: Vec<Action>,
@@ -189,9 +190,9 @@ impl Host {
     pub(super) fn schedule(&mut self, timeout: Timeout) {
         let timeouts = match timeout.round {
             core::Round::ZERO => self.first_round,
-            _ => self.timeouts,
+            _ => self.learned,
         };
-        let first = match timeout.kind {
+        let of_kind = |timeouts: Timeouts| match timeout.kind {
             core::TimeoutKind::Propose => timeouts.propose,
             core::TimeoutKind::Prevote | core::TimeoutKind::Precommit => timeouts.vote,
             core::TimeoutKind::Rebroadcast => LinearTimeouts::default().rebroadcast,
@@ -203,7 +204,8 @@ impl Host {
             core::TimeoutKind::Rebroadcast => round.min(REBROADCAST_GROWTH_MAX),
             _ => round,
         };
-        let duration = first.saturating_add((first / 2).saturating_mul(growth));
+        let added = (of_kind(self.timeouts) / 2).saturating_mul(growth);
+        let duration = of_kind(timeouts).saturating_add(added);
         let id = TimerId(self.next_timer);
         self.next_timer += 1;
         self.timers.retain(|(t, _)| *t != timeout);

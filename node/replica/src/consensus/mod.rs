@@ -117,7 +117,7 @@ pub struct Consensus {
 }
 
 /// How long a replica waits in the first round. Each later round waits half as long again. The first round is shorter if its proposer has
-/// failed recently, see the module `proposers`.
+/// failed recently, see the module `proposers`. All rounds are longer on a slow network, see `latency`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timeouts {
     /// The wait for a proposal. Each height whose proposer is offline costs this time.
@@ -185,6 +185,7 @@ impl Consensus {
             has_signed: false,
             verified,
             first_round: timeouts,
+            learned: timeouts,
             timeouts,
             actions: Vec::new(),
         };
@@ -194,6 +195,11 @@ impl Consensus {
     /// Sets the timeouts for the first round of the next height. Call this before [`start`](Self::start).
     pub const fn set_first_round(&mut self, timeouts: Timeouts) {
         self.host.first_round = timeouts;
+    }
+
+    /// Sets the timeouts from which those of the later rounds grow.
+    pub const fn set_learned(&mut self, timeouts: Timeouts) {
+        self.host.learned = timeouts;
     }
 
     /// Starts a height, and replays its records from the write-ahead log. If `votes` is false, this node only follows.

@@ -80,6 +80,25 @@ impl Consensus {
                 .any(|r| quorum.is_met(precommits(r), total))
     }
 
+    /// Whether a quorum has voted in a round, for any blocks or for none.
+    pub fn has_quorum(
+        &self,
+        (height, round): (LedgerHeight, LedgerRound),
+        kind: ledger::certificate::VoteKind,
+    ) -> bool {
+        let kind = match kind {
+            ledger::certificate::VoteKind::Prevote => VoteType::Prevote,
+            ledger::certificate::VoteKind::Precommit => VoteType::Precommit,
+        };
+        let votes = self
+            .library
+            .driver
+            .votes()
+            .per_round(core::Round::new(round.0));
+        let power = ledger::units::Power(votes.map_or(0, |votes| votes.votes().weight_sum(kind)));
+        height == self.height() && self.library.validator_set().ledger().is_quorum(power)
+    }
+
     /// The validators that are known to have voted for a block in any round. May contain duplicates.
     pub fn voters_for(&self, block: BlockHash) -> Vec<ledger::hash::Address> {
         let value = types::Value(block);

@@ -4,34 +4,32 @@
 //! complete block is executed by [`Replica::validate_next`] when its validity can change a vote.
 
 use crate::{
-    Replica, arrival,
+    Replica,
     candidates::IncompleteBlock,
     consensus::ConsensusError,
-    io::{Effect, FetchTargets, StepContext, Timer},
+    io::{MissingData, MissingPart, NetworkCommand, StepContext},
     message::{CompactBlock, SignedProposal},
     validation::ValidationResult,
+    waiting::HeightPhase,
 };
 use ledger::{
     certificate::BlockProposal,
     hash::{Address, BlockHash, TxId},
+    keys::PublicKey,
     transaction::VerifiedTransaction,
     units::Round,
 };
-use std::{collections::BTreeSet, time::Duration};
 
-/// How long to wait before a second peer is asked for the missing data of a block. A malicious proposer that does not answer delays a block by no
-/// more than this.
-const ASK_SECOND_AFTER: Duration = Duration::from_millis(50);
-/// How long to wait before more peers are asked each time after that. Requests for a large block take time, so more of them would only slow
-/// each other down.
-const REFETCH_AFTER: Duration = Duration::from_millis(250);
-/// How long to wait before one more peer is asked, while the links have a queue.
-const REFETCH_ON_BUSY_LINK_AFTER: Duration = Duration::from_millis(500);
-/// The number of open requests for one block: at first, when somebody votes for it, added each time, and at most.
-const REQUESTS_AT_FIRST: usize = 1;
-const REQUESTS_AFTER_VOTE: usize = 2;
-const REQUESTS_ADDED: usize = 3;
-const REQUESTS_MAX: usize = 12;
+/// Changes when the [`MissingData`] of a block does, and is cheaper to compute.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct MissingOutline {
+    block: BlockHash,
+    /// The round of the missing proposal. `None` if transactions are missing.
+    round: Option<Round>,
+    transactions: usize,
+    holders: Vec<PublicKey>,
+    has_quorum_support: bool,
+}
 
 impl Replica {
     /// Processes the block of a proposal whose signature is valid.
@@ -57,35 +55,58 @@ impl Replica {
         let body = |id: &TxId| self.mempool.get(id).cloned();
         let incomplete = IncompleteBlock::new(compact, proposal, body);
         self.candidates.insert_incomplete(block, incomplete);
-        self.complete(block, step)?;
-        if self.pacing.pace.is_gossip_delayed() {
-            self.candidates.await_gossip(block);
-        }
-        self.fetch(block, REQUESTS_AT_FIRST);
-        Ok(())
+        self.complete(block, step)
     }
 
-    /// Fetches the missing data of the block that a vote is for, and proposals of blocks that a quorum has prevoted. The voters have this
-    /// data, so a malicious proposer cannot withhold it for long.
-    pub(crate) fn fetch_what_others_vote_for(&mut self, voted: Option<BlockHash>) {
-        let incomplete = voted.filter(|block| self.candidates.is_incomplete(block));
-        let unknown = self.consensus.polkas();
-        let unknown = unknown.filter(|(round, block)| self.lacks_proposal(*round, block));
-        let unknown = unknown.map(|(_, block)| block);
-        let blocks: BTreeSet<BlockHash> = incomplete.into_iter().chain(unknown).collect();
-        for block in blocks {
-            // On a busy link no answer has begun when the next vote comes.
-            if !self.pacing.pace.is_gossip_delayed() || !self.candidates.arrival(block).has_timer {
-                self.fetch(block, REQUESTS_AFTER_VOTE);
+    /// Tells the network core what is missing, if that has changed: the transactions of proposed
+    /// blocks, and the proposals of blocks that a quorum has prevoted. The voters have this data,
+    /// so a malicious proposer cannot withhold it for long.
+    pub(crate) fn fetch_missing_data(&mut self) {
+        let outlines = self.missing_outlines();
+        if outlines == self.fetching {
+            return;
+        }
+        let describe = |outline: &MissingOutline| MissingData {
+            block: outline.block,
+            part: match outline.round {
+                Some(round) => MissingPart::Proposal(self.next_height(), round),
+                None => MissingPart::Bodies(self.candidates.missing(&outline.block)),
+            },
+            holders: outline.holders.clone(),
+            has_quorum_support: outline.has_quorum_support,
+            is_gossip_delayed: self.pacing.pace.is_gossip_delayed(),
+        };
+        self.send(NetworkCommand::FetchProposed(
+            outlines.iter().map(describe).collect(),
+        ));
+        self.fetching = outlines;
+    }
+
+    pub(crate) fn missing_outlines(&self) -> Vec<MissingOutline> {
+        if self.halted || self.phase != HeightPhase::UnderWay {
+            return Vec::new();
+        }
+        let outline = |block, round, proposer, transactions| MissingOutline {
+            block,
+            round,
+            transactions,
+            holders: self.holders(block, proposer),
+            has_quorum_support: self.consensus.has_quorum_support(block),
+        };
+        let mut outlines = Vec::new();
+        for (block, proposer, transactions) in self.candidates.lacking_transactions() {
+            outlines.push(outline(block, None, proposer, transactions));
+        }
+        for (round, block) in self.consensus.polkas() {
+            if self.lacks_proposal(round, &block) && outlines.iter().all(|one| one.block != block) {
+                let proposer = self
+                    .state
+                    .next_validators()
+                    .proposer(self.next_height(), round);
+                outlines.push(outline(block, Some(round), proposer.address, 0));
             }
         }
-    }
-
-    /// Requests the missing data of a block again, now with this many open requests.
-    pub(crate) fn refetch(&mut self, block: BlockHash, requests_max: usize) {
-        let has_quorum_support = self.consensus.has_quorum_support(block);
-        self.candidates.check_arrival(&block, has_quorum_support);
-        self.fetch(block, requests_max);
+        outlines
     }
 
     fn lacks_proposal(&self, round: Round, block: &BlockHash) -> bool {
@@ -95,79 +116,20 @@ impl Replica {
         !is_here
     }
 
-    /// Requests the missing data of a block unless it is on its way, and sets a timer to check again.
-    fn fetch(&mut self, block: BlockHash, requests_max: usize) {
-        let Some(request) = self.request_for(block, requests_max) else {
-            return;
-        };
-        let arrival = self.candidates.arrival(block);
-        let is_under_way = arrival.is_under_way();
-        let had_timer = std::mem::replace(&mut arrival.has_timer, true);
-        if !is_under_way {
-            self.emit(request);
-        }
-        if had_timer {
-            return;
-        }
-        let (requests_max, after) = if is_under_way {
-            (requests_max, arrival::CHECK_EVERY)
-        } else if self.pacing.pace.is_gossip_delayed() {
-            (requests_max + 1, REFETCH_ON_BUSY_LINK_AFTER)
-        } else if requests_max == REQUESTS_AT_FIRST {
-            (REQUESTS_AFTER_VOTE, ASK_SECOND_AFTER)
-        } else {
-            (requests_max + REQUESTS_ADDED, REFETCH_AFTER)
-        };
-        let timer = Timer::Refetch {
-            block,
-            requests_max: requests_max.min(REQUESTS_MAX),
-        };
-        self.emit(Effect::SetTimer(timer, after));
-    }
-
-    /// The request for the missing data of a block, if any is missing.
-    fn request_for(&self, block: BlockHash, requests_max: usize) -> Option<Effect> {
-        if let Some((proposer, missing)) = self.candidates.missing(&block) {
-            return Some(Effect::FetchBodies {
-                targets: self.targets(block, proposer, requests_max),
-                block,
-                missing,
-            });
-        }
-        // Ask for the proposal. Its proposer would repeat it only after five seconds.
-        let mut polkas = self.consensus.polkas();
-        let (round, _) = polkas
-            .find(|(round, wanted)| *wanted == block && self.lacks_proposal(*round, wanted))?;
-        let height = self.next_height();
-        let proposer = self.state.next_validators().proposer(height, round).address;
-        Some(Effect::FetchProposal {
-            targets: self.targets(block, proposer, requests_max),
-            height,
-            round,
-            block,
-        })
-    }
-
-    /// Which validators to ask for the missing data of a block: first those that voted for it, then its proposer, who had it before
-    /// anybody voted, then all others. The peer that forwarded the proposal is not preferred, since it may be any node.
-    fn targets(&self, block: BlockHash, proposer: Address, requests_max: usize) -> FetchTargets {
-        let set = self.state.next_validators();
-        let mut seen: BTreeSet<_> = [self.address].into();
+    /// The voters of a block, and then its proposer. The peer that forwarded the proposal is not
+    /// among them, since it may be any node.
+    fn holders(&self, block: BlockHash, proposer: Address) -> Vec<PublicKey> {
         let mut addresses = self.consensus.voters_for(block);
-        // The proposer is added below. Its own vote must not count as another source.
-        addresses.retain(|address| *address != proposer && seen.insert(*address));
-        if seen.insert(proposer) {
-            addresses.push(proposer);
-        }
-        let holder_count = addresses.len();
-        let others = set.iter().map(|v| v.address);
-        addresses.extend(others.filter(|address| seen.insert(*address)));
-        let validators = addresses.iter().filter_map(|a| set.get(a));
-        FetchTargets {
-            validators: validators.map(|validator| validator.public_key).collect(),
-            holder_count,
-            requests_max,
-        }
+        addresses.push(proposer);
+        addresses.retain(|address| *address != self.address);
+        // Each node begins with the voter after itself, so that not all ask the same one.
+        addresses.sort_by_key(|address| (*address == proposer, *address < self.address, *address));
+        addresses.dedup();
+        let set = self.state.next_validators();
+        addresses
+            .iter()
+            .filter_map(|address| Some(set.get(address)?.public_key))
+            .collect()
     }
 
     /// Gives transactions to the blocks that lack them. Gossip often arrives just after a proposal.

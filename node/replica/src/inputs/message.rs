@@ -101,16 +101,7 @@ impl Replica {
             // only those that this node has signed. Otherwise the consensus library refuses to start from it.
             return Ok(());
         }
-        let votes_for = match &message {
-            Message::Vote(vote) => vote.vote.block,
-            // It may be the answer to a request. If it is of no use, such as a block of a newer
-            // protocol, asking again must wait for the timer, or the requests never pause.
-            Message::Proposal(..) => return self.feed_message(message, step),
-            _ => None,
-        };
-        self.feed_message(message, step)?;
-        self.fetch_what_others_vote_for(votes_for);
-        Ok(())
+        self.feed_message(message, step)
     }
 
     /// Whether this node has the validator's key, and so logs what that signs.

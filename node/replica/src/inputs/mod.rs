@@ -1,6 +1,6 @@
 //! Processes each kind of input.
 
-mod bodies;
+pub(crate) mod bodies;
 mod message;
 pub mod peer_blocks;
 pub mod timer;

@@ -20,7 +20,12 @@ impl Replica {
         match timer {
             // Timers of an earlier height are unknown to consensus, and are ignored.
             Timer::Consensus(id) if self.phase != HeightPhase::Pausing => {
+                let round = self.consensus.round();
+                let awaited = self.consensus.awaits_proposal(round);
                 self.consensus.timer_expired(id, step.journal)?;
+                if awaited && !self.consensus.awaits_proposal(round) {
+                    self.latency.record_timeout(self.next_height(), round);
+                }
             }
             Timer::Idle(height)
                 if self.phase == HeightPhase::Pausing && height == self.next_height() =>
@@ -31,10 +36,7 @@ impl Replica {
                 }
             }
             Timer::BlockSync(height) if height == self.next_height() => self.request_blocks(true),
-            Timer::Refetch {
-                block,
-                requests_max,
-            } => self.refetch(block, requests_max),
+            Timer::AfterSlowCommit => self.collects_transactions = false,
             Timer::Startup => {
                 if let Some(waiting) = &mut self.startup {
                     waiting.tick();

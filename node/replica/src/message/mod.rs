@@ -84,7 +84,7 @@ impl Message {
         message.check_bounds().map(|()| message)
     }
 
-    pub(super) fn check_bounds(&self) -> Result<(), CodecError> {
+    pub fn check_bounds(&self) -> Result<(), CodecError> {
         let bounded = match self {
             Self::Vote(_) => true,
             Self::Proposal(_, block) => block.transactions.len() <= PROPOSAL_TRANSACTIONS_MAX,

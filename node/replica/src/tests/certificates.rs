@@ -72,10 +72,12 @@ fn answer(node: &mut Node, from: u8, blocks: Vec<(Arc<Block>, Certificate)>) -> 
     reported.collect()
 }
 
-/// The requests that followed the last answer: the peer, the first height, and how many blocks.
-fn requests(node: &Node) -> Vec<(PublicKey, u64, u32)> {
+/// The requests that followed the last answer: the first holder and the first height.
+fn requests(node: &Node) -> Vec<(PublicKey, u64)> {
     let asked = node.effects.iter().filter_map(|effect| match effect {
-        Effect::FetchBlocks { from, height, max } => Some((*from, height.0, *max)),
+        Effect::Network(NetworkCommand::FetchBlocks(missing)) => {
+            Some((missing.holders[0], missing.from.0))
+        }
         _ => None,
     });
     asked.collect()
@@ -131,34 +133,19 @@ fn an_invalid_certificate_drops_the_blocks_of_its_sender_and_no_others() {
     assert_eq!(answer(&mut node, 102, vec![(block, certificate)]), []);
     assert_eq!(node.replica.state().height(), FIRST);
     assert_eq!(queued_heights(&node.replica.block_sync), [3]);
-    assert_eq!(requests(&node), [(peer(102), 2, 64)]);
+    assert_eq!(requests(&node), [(peer(102), 2)]);
 }
 
 #[test]
-fn a_peer_that_sent_an_invalid_certificate_is_asked_last_and_for_little() {
+fn a_peer_that_sent_an_invalid_certificate_or_no_block_is_no_longer_a_holder() {
     let (block, ..) = committed();
     let mut node = asking();
     assert_eq!(
         answer(&mut node, 101, vec![unsigned(&block, 1)]),
         [peer(101)]
     );
-    for seed in [101, 103] {
-        node.replica
-            .block_sync
-            .record_height(peer(seed), Height(10));
-    }
-    node.effects.clear();
+    assert_eq!(answer(&mut node, 102, vec![]), []);
     node.step(Input::Timer(Timer::BlockSync(FIRST)), NOW);
-    assert_eq!(requests(&node), [(peer(103), 1, 8), (peer(101), 1, 8)]);
-}
-
-#[test]
-fn a_peer_that_answers_with_other_heights_is_not_asked_again() {
-    let (block, ..) = committed();
-    let mut node = asking();
-    assert_eq!(answer(&mut node, 101, vec![unsigned(&block, 2)]), []);
-    node.step(Input::Timer(Timer::BlockSync(FIRST)), NOW);
-    assert!(queued_heights(&node.replica.block_sync).is_empty());
     assert_eq!(requests(&node), []);
 }
 

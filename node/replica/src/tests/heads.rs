@@ -16,12 +16,12 @@ fn a_false_head_does_not_keep_a_wiped_validator_from_voting() {
         let peer = key.public_key();
         let height = Height(height);
         let block = BlockHash([u8::try_from(height.0).unwrap(); 32]);
-        let input = Input::PeerHead {
+        let input = Input::PeerHead(PeerHead {
             peer,
             height,
             block,
             proven,
-        };
+        });
         node.step(input, NOW);
     };
     head(&malicious, 100, false);

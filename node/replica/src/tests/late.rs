@@ -67,7 +67,9 @@ fn a_late_node_asks_for_a_block_as_soon_as_others_have_finished_it() {
     let (mut node, of_third, _) = one_height_late();
     let asked = |node: &mut Node| -> Vec<Height> {
         let height = |effect: Effect| match effect {
-            Effect::FetchBlocks { height, .. } => Some(height),
+            Effect::Network(NetworkCommand::FetchBlocks(MissingBlocks {
+                from: height, ..
+            })) => Some(height),
             _ => None,
         };
         let effects = std::mem::take(&mut node.effects);
@@ -77,7 +79,9 @@ fn a_late_node_asks_for_a_block_as_soon_as_others_have_finished_it() {
     of_third
         .iter()
         .for_each(|message| node.receive(message, NOW));
-    assert_eq!(asked(&mut node), [Height(2)]);
+    let mut heights = asked(&mut node);
+    heights.dedup();
+    assert_eq!(heights, [Height(2)]);
 }
 
 /// A key is used on two machines. This node receives the votes of only one of them. The other one's vote is in the next block's
@@ -148,14 +152,17 @@ fn a_node_that_kept_up_waits_for_the_votes_that_are_on_their_way() {
     node.step(Input::Timer(Timer::Idle(Height(2))), NOW);
     node.effects.clear();
     of_height(3).for_each(|message| node.receive(message, NOW));
-    let is_request = |effect: &Effect| matches!(effect, Effect::FetchBlocks { .. });
+    let is_request =
+        |effect: &Effect| matches!(effect, Effect::Network(NetworkCommand::FetchBlocks(_)));
     assert!(!node.effects.iter().any(is_request));
 }
 
 /// The first heights of the requests for blocks since the last call.
 fn requested(node: &mut Node) -> Vec<u64> {
     let height = |effect: Effect| match effect {
-        Effect::FetchBlocks { height, .. } => Some(height.0),
+        Effect::Network(NetworkCommand::FetchBlocks(MissingBlocks { from: height, .. })) => {
+            Some(height.0)
+        }
         _ => None,
     };
     node.effects.drain(..).filter_map(height).collect()
@@ -194,27 +201,5 @@ fn the_sender_of_a_batch_is_asked_again_until_it_has_at_most_one_block() {
         assert_eq!(answer(&mut node, &blocks[..2]), [3]);
         assert!(answer(&mut node, &blocks[2..2 + further]).is_empty());
         assert_eq!(node.replica.state.height().0, 2 + further as u64);
-    }
-}
-
-#[test]
-fn a_peer_that_lacks_a_block_loses_its_place_only_if_it_claimed_to_have_it() {
-    let (others, _) = three_blocks();
-    let [sender, other, ..] = keys().map(|key| key.public_key());
-    for (claimed, next) in [(2, sender), (3, other)] {
-        let mut node = Node::start(&keys()[3]);
-        node.claim(sender, claimed);
-        assert_eq!(requested(&mut node), [1]);
-        assert_eq!(answer(&mut node, &others[0].journal.blocks[..2]), [3]);
-        assert!(answer(&mut node, &[]).is_empty());
-
-        node.claim(sender, 3);
-        node.claim(other, 3);
-        node.step(Input::Timer(Timer::BlockSync(Height(3))), NOW);
-        let asked = node.effects.iter().filter_map(|effect| match effect {
-            Effect::FetchBlocks { from, .. } => Some(*from),
-            _ => None,
-        });
-        assert_eq!(asked.collect::<Vec<_>>(), [next], "it claimed {claimed}");
     }
 }

@@ -158,12 +158,12 @@ impl Node {
     fn claim(&mut self, peer: PublicKey, height: u64) {
         let height = Height(height);
         let block = BlockHash([1; 32]);
-        let input = Input::PeerHead {
+        let input = Input::PeerHead(PeerHead {
             peer,
             height,
             block,
             proven: true,
-        };
+        });
         self.step(input, NOW);
     }
 
@@ -171,7 +171,7 @@ impl Node {
     fn take_messages(&mut self) -> Vec<Message> {
         let effects = std::mem::take(&mut self.effects);
         let messages = effects.into_iter().filter_map(|effect| match effect {
-            Effect::Broadcast(message) => Some(message),
+            Effect::Network(NetworkCommand::Broadcast(message)) => Some(message),
             _ => None,
         });
         messages.collect()
@@ -316,7 +316,7 @@ fn transactions_that_do_not_match_the_header_are_not_fetched() {
     forged.transactions.push(TxId([7; 32]));
     let mut node = Node::start(&last);
     node.receive(&Message::Proposal(*signed, forged), NOW);
-    let fetches = |e: &Effect| matches!(e, Effect::FetchBodies { .. });
+    let fetches = |e: &Effect| matches!(e, Effect::Network(NetworkCommand::FetchProposed(_)));
     assert!(!node.effects.iter().any(fetches));
     node.receive(&message, NOW);
     assert_eq!(node.votes(), [(VoteKind::Prevote, Some(block))]);

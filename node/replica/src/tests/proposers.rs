@@ -14,7 +14,7 @@ fn play(nodes: &mut [Node], turns: usize, now: Now) {
         for (node, timers) in nodes.iter_mut().zip(&mut timers) {
             for effect in std::mem::take(&mut node.effects) {
                 match effect {
-                    Effect::Broadcast(message) => messages.push(message),
+                    Effect::Network(NetworkCommand::Broadcast(message)) => messages.push(message),
                     Effect::SetTimer(Timer::Announce, _) => {}
                     Effect::SetTimer(timer, _) => timers.push(timer),
                     _ => {}

@@ -38,7 +38,10 @@ fn answer(block: CompactBlock, calls: u64, now: Now) -> (usize, Vec<Option<Block
     }
     node.receive(&proposal_of(&first, block, 0, None), now);
     let fetched = node.effects.iter().find_map(|effect| match effect {
-        Effect::FetchBodies { missing, .. } => Some(missing.len()),
+        Effect::Network(NetworkCommand::FetchProposed(all)) => match &all.first()?.part {
+            MissingPart::Bodies(ids) => Some(ids.len()),
+            MissingPart::Proposal(..) => None,
+        },
         _ => None,
     });
     let votes = node.votes().into_iter().map(|(_, block)| block);

@@ -114,7 +114,7 @@ impl Health<'_> {
         let executes_blocks = replica.is_running();
         let waits_for_blocks = executes_blocks
             && sync_status.snapshot_progress().is_none()
-            && !replica.is_downloading()
+            && !self.services.driver.is_downloading()
             && chain.stalled().is_some();
         let is_own = |validator: &Validator| validator.public_key == id.public_key;
         let refused_key = network.is_refused().then_some(id.node_key);

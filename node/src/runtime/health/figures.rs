@@ -68,7 +68,11 @@ impl Health<'_> {
             clocks_wrong: self.wrong_clocks().len(),
             double_signers: self.double_signers().len(),
             roots_differing: self.differing_roots().len(),
-            links_saturated: services.envelopes.saturated_links().len(),
+            links_saturated: services
+                .driver
+                .read(|core, now| core.saturated_links(now))
+                .len(),
+            sent: services.driver.sent().0,
             gossip_backlog: services.replica.held_count(),
             snapshots: services.snapshots.figures(),
             network: services.network.metrics(),

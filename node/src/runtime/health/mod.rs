@@ -181,18 +181,13 @@ impl<'a> Health<'a> {
     fn waiting_for(&self) -> Option<WaitingFor> {
         let waiting = self.services.replica.waiting_for()?;
         let is_decided = self.services.chain.highest_certified() >= waiting.height;
-        (!is_decided || !self.services.replica.is_downloading()).then_some(waiting)
+        (!is_decided || !self.services.driver.is_downloading()).then_some(waiting)
     }
 
     /// What an operator may want to know although nothing is wrong, each as a sentence.
     pub fn notices(&self) -> Vec<String> {
-        let Services {
-            alarms,
-            envelopes,
-            replica,
-            ..
-        } = self.services;
-        let saturated = envelopes.saturated_links();
+        let Services { alarms, driver, .. } = self.services;
+        let saturated = driver.read(|core, now| core.saturated_links(now));
         let names = saturated
             .iter()
             .map(|peer| alarms.label_of(&peer.address()));
@@ -206,7 +201,7 @@ impl<'a> Health<'a> {
                 names.join(", ")
             ));
         }
-        if replica.is_downloading() && self.services.chain.stalled().is_some() {
+        if driver.is_downloading() && self.services.chain.stalled().is_some() {
             notices.push("this node is downloading blocks over a slow link".into());
         }
         notices

@@ -6,20 +6,18 @@ use crate::runtime::{
         absence::AbsenceWatch,
         instruments::{DropReason, Instruments},
     },
-    services::{
-        envelopes::Envelopes, identity::Identity, relay::Relay, replica_handle::ReplicaHandle,
-    },
+    services::{driver::NetworkDriver, identity::Identity, replica_handle::ReplicaHandle},
 };
 use p2p::{Gossip, Network, Verdict};
+use std::sync::Arc;
 
 pub struct GossipContext<'a> {
     pub id: &'a Identity,
     pub absence: &'a AbsenceWatch,
     pub chain: &'a ChainView,
-    pub envelopes: &'a Envelopes,
+    pub driver: &'a Arc<NetworkDriver>,
     pub instruments: &'a Instruments,
     pub network: &'a Network,
-    pub relay: &'a Relay,
     pub replica: &'a ReplicaHandle,
 }
 

@@ -24,7 +24,7 @@ impl Services {
             chain: &self.chain,
             heads: &self.heads,
             network: &self.network,
-            relay: &self.relay,
+            driver: &self.driver,
             replica: &self.replica,
             stand_ins: &self.stand_ins,
         }
@@ -57,7 +57,7 @@ impl Services {
             chain_id: self.id.chain_id,
             network: self.network.clone(),
             replica: self.replica.clone(),
-            envelopes: Arc::clone(&self.envelopes),
+            driver: Arc::clone(&self.driver),
             chain: Arc::clone(&self.chain),
             pictured: Arc::clone(&self.pictured),
             snapshots: Arc::clone(&self.snapshots),
@@ -71,6 +71,7 @@ impl Services {
             alarms: &self.alarms,
             directory: &self.directory,
             network: &self.network,
+            driver: &self.driver,
             follows_spaces: self.spaces.is_some(),
         }
     }
@@ -80,10 +81,9 @@ impl Services {
             id: &self.id,
             absence: &self.absence,
             chain: &self.chain,
-            envelopes: &self.envelopes,
             instruments: &self.instruments,
             network: &self.network,
-            relay: &self.relay,
+            driver: &self.driver,
             replica: &self.replica,
         }
     }

@@ -7,10 +7,7 @@ use crate::{
     handle::TransactionStatus,
     runtime::{
         chain_view::ChainView,
-        services::{
-            download_deadline::DownloadDeadline, envelopes::Envelopes,
-            replica_handle::ReplicaHandle,
-        },
+        services::{driver::NetworkDriver, replica_handle::ReplicaHandle},
         snapshots::SnapshotService,
         transactions::{
             TransactionTracker,
@@ -26,7 +23,8 @@ use ledger::{
     transaction::{SignedTransaction, VerifiedTransaction, verify_batch},
     units::Height,
 };
-use p2p::{BODIES_ASKED_MAX, Network, Peer, Request, Response};
+use node_network::Wanted;
+use p2p::{BODIES_ASKED_MAX, Network, Peer, Response};
 use std::{collections::BTreeSet, convert::Infallible, sync::Arc, time::Duration};
 use tokio::time::sleep;
 
@@ -38,6 +36,8 @@ const AWAIT_GOSSIP_EVERY: Duration = Duration::from_secs(1);
 const IDLE_CHECKS_MAX: u32 = 4;
 /// A peer that trickles its backlog delays the next reports for no more checks than these.
 const CHECKS_MAX: u32 = 300;
+/// A peer whose answer brings less is not asked for more, so that it cannot trickle a page.
+const ANSWER_BYTES_MIN: u64 = 128 << 10;
 const PAGES_AT_ONCE: usize = 4;
 /// The most peers that are asked besides the node that has reported.
 const OTHER_PEERS_MAX: usize = 3;
@@ -48,7 +48,7 @@ pub struct PictureKeeper {
     pub chain_id: ChainId,
     pub network: Network,
     pub replica: ReplicaHandle,
-    pub envelopes: Arc<Envelopes>,
+    pub driver: Arc<NetworkDriver>,
     pub chain: Arc<ChainView>,
     pub pictured: Arc<PicturedBodies>,
     // Dropped last, as in `Services`: the next run opens the folder when their threads have ended.
@@ -134,7 +134,7 @@ impl PictureKeeper {
         let mut missing = self.wanted(report).await?;
         let mut idle_checks = 0;
         for _ in 0..CHECKS_MAX {
-            let has_backlog = self.envelopes.read(|sender, _| sender.expects_backlog());
+            let has_backlog = self.driver.read(|core, _| core.expects_backlog());
             if missing.is_empty() || !has_backlog || idle_checks == IDLE_CHECKS_MAX {
                 break;
             }
@@ -160,11 +160,13 @@ impl PictureKeeper {
             .filter(|peer| *peer != reporter)
             .take(OTHER_PEERS_MAX);
         for peer in Vec::from_iter([reporter].into_iter().chain(others)) {
-            let deadline = DownloadDeadline::from_now();
             while !wanted.is_empty()
-                && let Some(found) = self.request(peer, &wanted, &deadline).await
-                && self.keep_wanted(height, &mut wanted, found)
-            {}
+                && let Some(found) = self.request(peer, &wanted).await
+            {
+                if self.keep_wanted(height, &mut wanted, found) < ANSWER_BYTES_MIN {
+                    break;
+                }
+            }
         }
         if !wanted.is_empty() {
             tracing::debug!(%height, %reporter, count = wanted.len(), "no peer has sent the transactions of a report");
@@ -176,11 +178,10 @@ impl PictureKeeper {
         &self,
         peer: Peer,
         wanted: &BTreeSet<TxId>,
-        deadline: &DownloadDeadline,
     ) -> Option<Vec<VerifiedTransaction>> {
         let ids = wanted.iter().copied().take(BODIES_ASKED_MAX).collect();
-        let answer = deadline.request(&self.network, peer, Request::Bodies { ids });
-        let Response::Bodies(bodies) = answer.await? else {
+        let answer = self.driver.fetch(Wanted::Bodies(ids), &[peer]).await;
+        let (_, Response::Bodies(bodies)) = answer? else {
             return None;
         };
         let chain = self.chain_id;
@@ -196,20 +197,23 @@ impl PictureKeeper {
         spawn_blocking(verify).await.ok()?
     }
 
-    /// Returns whether any was kept.
+    /// Returns the bytes that were kept.
     fn keep_wanted(
         &self,
         height: Height,
         wanted: &mut BTreeSet<TxId>,
         found: Vec<VerifiedTransaction>,
-    ) -> bool {
-        let mut has_kept = false;
+    ) -> u64 {
+        let mut kept = 0;
         for transaction in found {
             let id = transaction.id();
             if wanted.remove(&id) || wanted.remove(&TxIdPrefix::from(&id).padded()) {
-                has_kept |= self.pictured.add_fetched(height, transaction);
+                let bytes = transaction.encoded_bytes();
+                if self.pictured.add_fetched(height, transaction) {
+                    kept += bytes;
+                }
             }
         }
-        has_kept
+        kept
     }
 }

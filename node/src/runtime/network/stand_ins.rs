@@ -5,8 +5,8 @@ use crate::{
     runtime::{
         chain_view::ChainView,
         services::{
-            identity::Identity, peer_heads::PeerHeads, relay::Relay, replica_handle::ReplicaHandle,
-            stand_ins::StandIns,
+            driver::NetworkDriver, identity::Identity, peer_heads::PeerHeads,
+            replica_handle::ReplicaHandle, stand_ins::StandIns,
         },
     },
     signer::{SignerLink, SignerState},
@@ -29,7 +29,7 @@ pub struct CertificateExchange<'a> {
     pub chain: &'a ChainView,
     pub heads: &'a PeerHeads,
     pub network: &'a Network,
-    pub relay: &'a Relay,
+    pub driver: &'a Arc<NetworkDriver>,
     pub replica: &'a ReplicaHandle,
     pub stand_ins: &'a StandIns,
 }
@@ -64,7 +64,7 @@ impl CertificateExchange<'_> {
             }
             // Peers go by the certificates, so the router does, too.
             let own = self.network.key_of(self.network.local());
-            self.relay.route(|router, _| router.set_own(&own));
+            self.driver.step(node_network::NetworkInput::OwnKey(own));
             let state = signer.state();
             if logged.replace(discriminant(&state)) != Some(discriminant(&state)) {
                 match state {

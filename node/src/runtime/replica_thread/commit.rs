@@ -8,13 +8,17 @@ use crate::runtime::{
         absence::AbsenceWatch, alarms::Alarms, changes, instruments::Instruments,
         vote_inclusion::VoteInclusion,
     },
-    services::{membership::Membership, relay::Relay, replica_handle::ReplicaHandle},
+    services::{driver::NetworkDriver, membership::Membership, replica_handle::ReplicaHandle},
     transactions::{TransactionTracker, pictured::PicturedBodies},
 };
 use api_types::{BlockEvent, Event};
 use ledger::genesis::Genesis;
+use node_network::NetworkInput;
 use p2p::Network;
-use std::time::{Duration, Instant};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 use tokio::sync::broadcast;
 
 /// A node that is this many blocks behind what others have proven is catching up, which takes
@@ -36,9 +40,16 @@ pub fn admit_peers(
 }
 
 /// The thread `votes` checks messages against the tip, and then passes them to these two owners.
-pub fn expect_next_votes(staged: &StagedBlock, relay: &Relay, absence: &AbsenceWatch) {
+pub fn expect_next_votes(
+    staged: &StagedBlock,
+    driver: &Arc<NetworkDriver>,
+    absence: &AbsenceWatch,
+) {
     let state = &staged.executed.state;
-    relay.route(|router, now| router.commit(&staged.certificate, state.validators(), now));
+    driver.step(NetworkInput::Committed(
+        staged.certificate.clone(),
+        state.validators().clone(),
+    ));
     absence.record_block(&staged.certificate, state.next_validators());
 }
 

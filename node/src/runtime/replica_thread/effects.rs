@@ -1,10 +1,9 @@
 //! Applies the replica's effects: passes each one to the owner of the state that it changes, to peers, or to subscribers.
 
-use super::{commit, fetch::BlockFetches};
+use super::commit;
 use crate::{
     replica::{
-        Alarm, Committed, Effect, Timer,
-        envelope_sender::EnvelopeSender,
+        Alarm, Committed, Effect, NetworkCommand, Timer,
         message::Message,
         remote::{RemoteSigner, Signable},
     },
@@ -16,12 +15,11 @@ use ledger::{
     envelope::{Attestation, AttestedRoot},
     hash::StateRoot,
     keys::SecretKey,
-    state::State,
     units::Height,
 };
+use node_network::{FetchVerdict, NetworkInput};
 use p2p::{Channel, Fault};
 use std::{cmp::Reverse, collections::BinaryHeap, sync::Arc, time::Instant};
-use tokio::runtime::Handle as Tokio;
 
 #[derive(Default)]
 pub struct Timers(BinaryHeap<Reverse<(Instant, Timer)>>);
@@ -42,32 +40,20 @@ impl Timers {
 pub struct EffectHandler {
     pub services: Arc<Services>,
     pub timers: Timers,
-    /// The number of transactions in a proposal that waits for [`Self::send_messages`].
-    proposed: Option<usize>,
+    /// What waits for [`Self::send_messages`].
+    unsent: Vec<NetworkInput>,
     /// Whether a certificate has contained this node's vote since its start.
     has_voted: bool,
-    fetches: BlockFetches,
     key: SecretKey,
 }
 
 impl EffectHandler {
-    /// `incarnation` counts the node's starts.
-    pub fn new(services: Arc<Services>, key: SecretKey, incarnation: u64) -> Self {
-        let chain_id = services.id.chain_id;
+    pub fn new(services: Arc<Services>, key: SecretKey) -> Self {
         services.absence.start(&services.chain.next_validators());
-        services
-            .envelopes
-            .read(|sender, _| sender.begin(incarnation));
-        let network = services.network.clone();
-        let replica = services.replica.clone();
-        // A fetch that is still running must not keep a stopped node's files open.
-        let weak = Arc::downgrade(&services);
-        let newest_state = Arc::new(move || weak.upgrade()?.chain.newest_state());
         Self {
             timers: Timers::default(),
-            proposed: None,
+            unsent: Vec::new(),
             has_voted: false,
-            fetches: BlockFetches::new(Tokio::current(), network, replica, chain_id, newest_state),
             services,
             key,
         }
@@ -75,38 +61,15 @@ impl EffectHandler {
 
     pub fn apply(&mut self, effect: Effect) {
         let services = &self.services;
-        let envelopes = &services.envelopes;
         match effect {
-            Effect::Broadcast(message) => self.broadcast(message),
+            Effect::Network(command) => {
+                if let NetworkCommand::Broadcast(Message::Vote(signed)) = &command {
+                    services.absence.record_own_vote(&signed.vote);
+                }
+                self.unsent.push(NetworkInput::Command(command));
+            }
             Effect::SetTimer(timer, after) => {
                 self.timers.0.push(Reverse((Instant::now() + after, timer)));
-            }
-            Effect::Gossip {
-                transactions,
-                epoch,
-            } => envelopes.update(|sender, now| sender.add(transactions, epoch, now)),
-            Effect::Announce(pending) => {
-                envelopes.update(|sender, now| sender.announce(pending, now))
-            }
-            Effect::Ask { peer, ids } => envelopes.update(|sender, _| sender.ask(&peer, ids)),
-            Effect::Resend { peer, transactions } => {
-                envelopes.update(|sender, _| sender.resend(&peer, transactions));
-            }
-            Effect::FetchProposal {
-                targets,
-                height,
-                round,
-                block,
-            } => self
-                .fetches
-                .fetch_proposal(&targets, (height, round, block)),
-            Effect::FetchBodies {
-                targets,
-                block,
-                missing,
-            } => self.fetches.fetch_bodies(&targets, block, missing),
-            Effect::FetchBlocks { from, height, max } => {
-                self.fetches.fetch_blocks(from, height, max);
             }
             Effect::Committed(committed) => self.committed(committed),
             Effect::Mempool(changes) => services.transactions.apply(changes, Instant::now()),
@@ -117,6 +80,9 @@ impl EffectHandler {
             }
             Effect::Fault { peer, what } => {
                 tracing::warn!(peer = %peer.to_bech32(), what, "a peer has broken the protocol");
+                services
+                    .driver
+                    .step(NetworkInput::Verdict(peer, FetchVerdict::Invalid));
                 if let Some(peer) = services.network.peer_of(&peer) {
                     services.network.penalize(peer, Fault::Forged);
                 }
@@ -124,43 +90,29 @@ impl EffectHandler {
         }
     }
 
-    /// Tells the sender of envelopes who the validators are.
-    pub fn follow_chain(&self, state: &State) {
-        let network = &self.services.network;
-        let own = network.key_of(network.local()).address();
-        let validators = state.next_validators();
-        self.services
-            .envelopes
-            .read(|sender, now| sender.follow_chain(own, validators, now));
-    }
-
     /// Sends the consensus messages of a step, in one write to each peer.
     pub fn send_messages(&mut self) {
-        self.services.relay.route(|_, _| ());
-        if let Some(transactions) = self.proposed.take() {
-            self.services
-                .envelopes
-                .update(|sender, _| sender.record_proposal(transactions));
+        if !self.unsent.is_empty() {
+            self.services.driver.step_all(self.unsent.drain(..));
         }
     }
 
     /// A block became final.
     fn committed(&mut self, committed: Arc<Committed>) {
+        self.send_messages();
         let Services {
             chain,
             membership,
             network,
-            relay,
+            driver,
             absence,
             instruments,
             ..
         } = &*self.services;
         let services = &self.services;
         let block = chain.stage(committed);
-        self.fetches.clear();
-        self.follow_chain(&block.executed.state);
         commit::admit_peers(&block, membership, chain, network);
-        commit::expect_next_votes(&block, relay, absence);
+        commit::expect_next_votes(&block, driver, absence);
         commit::observe(&block, instruments, &services.id.genesis);
 
         let block = chain.publish(block);
@@ -248,19 +200,5 @@ impl EffectHandler {
         if let Err(error) = self.services.network.publish(Channel::Attestations, bytes) {
             tracing::warn!(%error, "cannot publish this node's state root");
         }
-    }
-
-    /// The message leaves with [`Self::send_messages`].
-    fn broadcast(&mut self, message: Message) {
-        if let Message::Proposal(_, block) = &message {
-            // Send the waiting transactions first: the proposal may contain them, and peers should not have to ask for them.
-            self.services.envelopes.update(EnvelopeSender::flush);
-            self.proposed = Some(block.transactions.len());
-        }
-        if let Message::Vote(signed) = &message {
-            self.services.absence.record_own_vote(&signed.vote);
-        }
-        let relay = &self.services.relay;
-        relay.prepare(|router, now| router.broadcast(message, now));
     }
 }

@@ -4,19 +4,19 @@
 
 mod commit;
 mod effects;
-mod fetch;
 mod queue;
 
 pub use effects::EffectHandler;
 
 use crate::{
-    replica::{ConsensusError, Effect, Input, Replica, envelope_sender::EnvelopeSender},
+    replica::{ConsensusError, Effect, Input, Replica},
     runtime::{
         services::replica_handle::{ReplicaRequest, WAITING_MAX},
         storage::journal::DiskJournal,
         threads::clock::now,
     },
 };
+use node_network::NetworkCore;
 use queue::{RequestQueue, Submission};
 use std::{
     sync::{
@@ -31,6 +31,8 @@ use std::{
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Votes wait while this many transactions enter the mempool, which takes about 10 ms.
 const SUBMITTED_TOGETHER_MAX: usize = 8192;
+/// After a slow sync, transactions go before votes for this fraction of its time.
+const CATCH_UP_DIVISOR: u32 = 8;
 
 /// The replica with its journal, its requests and the handler of its effects.
 pub struct ReplicaThread {
@@ -69,22 +71,20 @@ impl ReplicaThread {
     /// # Errors
     /// [`ConsensusError`] if the disk has failed.
     pub fn run(mut self, first: Vec<Effect>) -> Result<(), ConsensusError> {
-        self.effects.follow_chain(self.replica.state());
         self.apply(first)?;
         self.update_pace()?;
         while !self.stop.load(Ordering::Acquire) {
+            self.catch_up_after_sync()?;
             // A timer that these steps set waits for the next turn, so that requests get theirs.
             let turn = Instant::now();
             while let Some(timer) = self.effects.timers.next_due(turn) {
                 self.step(Input::Timer(timer))?;
+                self.catch_up_after_sync()?;
             }
-            self.effects.services.envelopes.update(|_, _| ());
             self.update_pace()?;
             let now = Instant::now();
             self.publish_obstacles(now);
-            let due = self.effects.timers.first().into_iter();
-            let due = due.chain(self.effects.services.relay.tick());
-            let due = due.chain(self.effects.services.envelopes.next_tick()).min();
+            let due = self.effects.timers.first();
             let wait = due.map_or(POLL_INTERVAL, |at| {
                 at.saturating_duration_since(now).min(POLL_INTERVAL)
             });
@@ -97,14 +97,24 @@ impl ReplicaThread {
         Ok(())
     }
 
+    /// Handles the transactions that have arrived during a slow sync. Otherwise they would also wait
+    /// for the syncs of the votes that have arrived, and miss a block.
+    fn catch_up_after_sync(&mut self) -> Result<(), ConsensusError> {
+        let Some(waited) = self.journal.take_slow_sync() else {
+            return Ok(());
+        };
+        let until = Instant::now() + waited / CATCH_UP_DIVISOR;
+        while Instant::now() < until
+            && let Some(request) = self.requests.next_other()
+        {
+            self.handle(request)?;
+        }
+        Ok(())
+    }
+
     /// Tells the replica what the links allow, if that has changed.
     fn update_pace(&mut self) -> Result<(), ConsensusError> {
-        match self
-            .effects
-            .services
-            .envelopes
-            .read(EnvelopeSender::take_pace)
-        {
+        match self.effects.services.driver.read(NetworkCore::take_pace) {
             Some(pace) => self.step(Input::Pace(pace)),
             None => Ok(()),
         }
@@ -121,12 +131,15 @@ impl ReplicaThread {
         let handle = &self.effects.services.replica;
         handle.set_waiting_for(waiting);
         handle.set_not_voting(self.replica.why_not_voting());
-        handle.set_peers_withholding_blocks(self.replica.peers_withholding_blocks());
     }
 
     fn handle(&mut self, request: ReplicaRequest) -> Result<(), ConsensusError> {
         match request {
             ReplicaRequest::Input(input) => self.step(input),
+            ReplicaRequest::Fetched(answer) => {
+                let inputs = self.effects.services.driver.step_for_replica([answer]);
+                inputs.into_iter().try_for_each(|input| self.step(input))
+            }
             ReplicaRequest::Gossip {
                 input,
                 report_accepted,

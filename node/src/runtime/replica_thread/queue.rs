@@ -42,6 +42,7 @@ fn is_consensus(request: &ReplicaRequest) -> bool {
         ReplicaRequest::Bodies { urgent, .. } => *urgent,
         ReplicaRequest::Submit { .. } | ReplicaRequest::NextNonce { .. } => false,
         ReplicaRequest::Proposal { .. }
+        | ReplicaRequest::Fetched(_)
         | ReplicaRequest::CorruptBalance(_)
         | ReplicaRequest::Wake => true,
     }
@@ -80,6 +81,12 @@ impl RequestQueue {
             Some(request) => Ok(request),
             None => self.receiver.recv_timeout(within),
         }
+    }
+
+    /// Returns the next request of those besides consensus.
+    pub fn next_other(&mut self) -> Option<ReplicaRequest> {
+        self.receive();
+        self.others.pop_front().map(|(_, request)| request)
     }
 
     /// Returns the next request of those besides consensus, if it is a submission.

@@ -23,12 +23,11 @@ use crate::{
             Services,
             banned_peers::BannedPeers,
             directory::Directory,
-            envelopes::Envelopes,
+            driver::NetworkDriver,
             identity::Identity,
             membership::Membership,
             peer_branches::PeerBranches,
             peer_heads::PeerHeads,
-            relay::Relay,
             replica_handle::{ReplicaHandle, ReplicaRequest},
             spaces::Spaces,
             stand_ins::StandIns,
@@ -128,9 +127,9 @@ impl OpenNode {
             idle: Duration::from_millis(idle_ms),
         };
         let accepted = TransactionTracker::open(&dir.accepted(), init.index.clone(), &jobs)?;
-        let chain = ChainView::new(&id.genesis, &dir.validators(), init, &jobs)?;
+        let chain = Arc::new(ChainView::new(&id.genesis, &dir.validators(), init, &jobs)?);
         let key = recovered.key.clone();
-        let envelopes = Envelopes::new(network.clone(), replica.clone(), key, id.chain_id);
+        let driver = NetworkDriver::new(network.clone(), replica.clone(), &chain, key, id.chain_id);
         let services = Arc::new(Services {
             spaces,
             backfills: config.sync.backfill,
@@ -142,8 +141,7 @@ impl OpenNode {
             directory: Arc::new(Directory::open(&dir, &config, &recovered.key, &id)),
             signer: link_signer(&config, &recovered.key, &id),
             stand_ins: StandIns::new(network.clone()),
-            relay: Relay::new(network.clone()),
-            envelopes: Arc::new(envelopes),
+            driver,
             heads: PeerHeads::default(),
             branches: PeerBranches::open(&dir, id.chain_id)?,
             banned_peers,
@@ -157,7 +155,7 @@ impl OpenNode {
             disk: DiskWatch::default(),
             instruments: Instruments::new(&config.software.version),
             vote_inclusion: VoteInclusion::new(id.public_key.address()),
-            chain: Arc::new(chain),
+            chain,
             past: open_past(&dir, &id, &jobs),
             evidence: EvidenceFolder::new(&dir.evidence(), &jobs),
             pictured: Arc::new(PicturedBodies::open(dir.pictured(), &id.chain_id, &jobs)),
@@ -210,7 +208,7 @@ impl OpenNode {
         if *stopping.borrow() {
             return Ok(ExitReason::Stopped);
         }
-        self.publish_start(&mut start);
+        self.publish_start(&mut start)?;
         drop(replica_starts);
 
         let pruning = self.start_pruning()?;
@@ -291,7 +289,8 @@ impl OpenNode {
 
     /// Shows readers the state that the replica starts from, and adds the transactions that this node accepted before, so that they are in
     /// the mempool before clients can submit new ones.
-    fn publish_start(&self, start: &mut Start) {
+    fn publish_start(&self, start: &mut Start) -> Result<(), NodeError> {
+        let incarnation = next_incarnation(&self.dir)?;
         let Services {
             replica,
             chain,
@@ -307,10 +306,14 @@ impl OpenNode {
         start.restored = transactions.take_restored(id, &start.state);
         chain.start_from(start);
         replica.set_running();
-        let (height, sets) = (start.state.height(), start.state.validators());
         self.services
-            .relay
-            .route(|router, _| router.begin(height, sets));
+            .driver
+            .step(node_network::NetworkInput::Begin {
+                height: start.state.height(),
+                sets: start.state.validators().clone(),
+                incarnation,
+            });
+        Ok(())
     }
 
     fn start_replica(
@@ -319,7 +322,6 @@ impl OpenNode {
         stop: Arc<AtomicBool>,
     ) -> Result<(JoinHandle<()>, oneshot::Receiver<ReplicaResult>), NodeError> {
         let chain_id = self.services.id.chain_id;
-        let incarnation = next_incarnation(&self.dir)?;
         let timing = self.config.timing;
         let config = replica::Config {
             key: self.key.clone(),
@@ -340,7 +342,7 @@ impl OpenNode {
         let stopwatch = Arc::new(clock::Since(Instant::now()));
         let (replica, first) =
             Replica::start_timed(config, start, now, &mut self.journal, stopwatch)?;
-        let effects = EffectHandler::new(self.services, self.key, incarnation);
+        let effects = EffectHandler::new(self.services, self.key);
         let thread = ReplicaThread::new(replica, self.journal, self.requests, effects, stop);
         let (result_sender, replica_result) = oneshot::channel();
         let thread = tasks::spawn_thread("replica", move || {

@@ -3,14 +3,12 @@
 
 pub mod banned_peers;
 pub mod directory;
-pub mod download_deadline;
-pub mod envelopes;
+pub mod driver;
 pub mod identity;
 pub mod membership;
 pub mod peer_branches;
 pub mod peer_heads;
 pub mod reachability;
-pub mod relay;
 pub mod replica_handle;
 pub mod spaces;
 pub mod stand_ins;
@@ -34,13 +32,12 @@ use crate::{
     replica::signature_cache::SignatureCache,
 };
 use banned_peers::BannedPeers;
-use envelopes::Envelopes;
+use driver::NetworkDriver;
 use identity::Identity;
 use ledger::{block::CertifiedHeader, state::StateView, units::Height};
 use p2p::Network;
 use peer_branches::PeerBranches;
 use peer_heads::PeerHeads;
-use relay::Relay;
 use replica_handle::ReplicaHandle;
 use spaces::Spaces;
 use std::sync::{Arc, atomic::AtomicBool};
@@ -73,8 +70,7 @@ pub struct Services {
     /// `None` if this node has its key itself.
     pub signer: Option<Arc<crate::signer::SignerLink>>,
     pub stand_ins: stand_ins::StandIns,
-    pub relay: Relay,
-    pub envelopes: Arc<Envelopes>,
+    pub driver: Arc<NetworkDriver>,
     pub heads: PeerHeads,
     pub branches: PeerBranches,
     pub banned_peers: BannedPeers,
@@ -122,12 +118,6 @@ impl Services {
     /// Whether the chain may have shut out some of this node's peers in blocks that it still lacks.
     pub fn is_far_behind(&self) -> bool {
         self.spaces.is_none() && self.membership.is_outdated() && self.progress().is_some()
-    }
-
-    /// Tells peers whether to send transactions. A node that catches up gets them in blocks.
-    pub fn ask_for_pause_if_behind(&self) {
-        let is_behind = self.progress().is_some();
-        self.envelopes.set_behind(is_behind);
     }
 
     /// The progress of this node while it fetches a snapshot, or is behind and executes blocks.

@@ -22,6 +22,18 @@ impl PeerHeads {
         lock(&self.0).insert(peer, Arc::new(status));
     }
 
+    /// Updates the status of a peer that has sent one.
+    pub fn record_heartbeat(&self, peer: &Peer, heartbeat: &node_network::Heartbeat) {
+        if let Some(status) = lock(&self.0)
+            .get_mut(peer)
+            .filter(|known| known.height <= heartbeat.height)
+        {
+            let status = Arc::make_mut(status);
+            status.height = heartbeat.height;
+            status.earliest_block = heartbeat.earliest_block;
+        }
+    }
+
     pub fn remove(&self, peer: &Peer) {
         lock(&self.0).remove(peer);
     }

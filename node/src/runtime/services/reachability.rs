@@ -1,12 +1,11 @@
 //! Reports the connections that addresses prevent: this node's own, and those between validators.
 
-use super::directory::Directory;
+use super::{directory::Directory, driver::NetworkDriver};
 use crate::{
     directory::{
         ip_version_mismatch,
         mesh::{Mesh, UnreachedByNode},
     },
-    replica::router::Needs,
     runtime::{
         lock,
         monitoring::{
@@ -44,6 +43,7 @@ pub struct LinkCheck<'a> {
     pub absence: &'a AbsenceWatch,
     pub alarms: &'a Alarms,
     pub directory: &'a Directory,
+    pub driver: &'a NetworkDriver,
     pub network: &'a Network,
     pub follows_spaces: bool,
 }
@@ -96,17 +96,15 @@ impl LinkCheck<'_> {
     /// Each peer's greeting lists the validators whose votes it needs relayed.
     fn unreached_by_node(&self, validators: &ValidatorSet) -> UnreachedByNode {
         let address_of = |peer| self.network.key_of(peer).address();
-        let links = self.network.links().borrow().clone();
+        let links = self.driver.links();
         let mut all = UnreachedByNode::new();
         for link in &links {
-            if let Some(direct) = &link.direct
-                && let Ok(needs) = Needs::decode(&direct.greeting)
-            {
-                all.insert(address_of(link.peer), needs.unreached);
+            if let Some(needs) = &link.needs {
+                all.insert(link.key.address(), needs.unreached.clone());
             }
         }
         if !self.follows_spaces {
-            let peers = Vec::from_iter(links.iter().map(|link| address_of(link.peer)));
+            let peers = Vec::from_iter(links.iter().map(|link| link.key.address()));
             let addresses = validators.iter().map(|one| one.address);
             let unreached = addresses.filter(|address| !peers.contains(address));
             all.insert(address_of(self.network.local()), unreached.collect());

@@ -7,7 +7,6 @@ use crate::{
 };
 use ledger::{
     hash::{Address, BlockHash, TxId},
-    keys::PublicKey,
     transaction::VerifiedTransaction,
     units::{Height, Nonce, Round},
 };
@@ -17,7 +16,7 @@ use std::{
         atomic::{AtomicBool, AtomicU32, AtomicUsize, Ordering},
         mpsc::{Receiver, SyncSender, sync_channel},
     },
-    time::{Duration, Instant},
+    time::Duration,
 };
 use tokio::sync::oneshot;
 
@@ -25,11 +24,12 @@ use tokio::sync::oneshot;
 pub const WAITING_MAX: usize = 1 << 14;
 /// How long a client waits for its account's next nonce before it gets the nonce in the last state.
 const NONCE_TIMEOUT: Duration = Duration::from_secs(5);
-/// A download counts as running for this long after its last bytes.
-const DOWNLOAD_PAUSE_MAX: Duration = Duration::from_secs(3);
 
 pub enum ReplicaRequest {
     Input(Input),
+    /// The answer to a request. The network core gets it on this thread, so that the replica never
+    /// asks for data that waits in its own queue.
+    Fetched(node_network::NetworkInput),
     /// A gossiped consensus message, or gossiped transactions whose signatures were verified.
     Gossip {
         input: Input,
@@ -110,13 +110,10 @@ pub struct ReplicaFigures {
     is_running: AtomicBool,
     mempool: AtomicUsize,
     held: AtomicUsize,
-    /// When a part of a block's data last arrived from a peer that was asked for it.
-    downloaded_at: Mutex<Option<Instant>>,
     is_voting: AtomicBool,
     round: AtomicU32,
     waiting_for: Mutex<Option<WaitingFor>>,
     not_voting: Mutex<Option<NotVoting>>,
-    withholding: Mutex<Vec<PublicKey>>,
 }
 
 impl ReplicaHandle {
@@ -166,15 +163,6 @@ impl ReplicaHandle {
         self.figures.held.load(Ordering::Relaxed)
     }
 
-    /// Whether the data of a block that the replica needs is arriving.
-    pub fn is_downloading(&self) -> bool {
-        lock(&self.figures.downloaded_at).is_some_and(|at| at.elapsed() < DOWNLOAD_PAUSE_MAX)
-    }
-
-    pub fn record_download(&self) {
-        *lock(&self.figures.downloaded_at) = Some(Instant::now());
-    }
-
     pub fn is_voting(&self) -> bool {
         self.figures.is_voting.load(Ordering::Relaxed)
     }
@@ -191,14 +179,6 @@ impl ReplicaHandle {
     /// Why this validator does not vote yet. `None` if it votes, has diverged or is no validator.
     pub fn why_not_voting(&self) -> Option<NotVoting> {
         lock(&self.figures.not_voting).clone()
-    }
-
-    pub fn set_peers_withholding_blocks(&self, peers: Vec<PublicKey>) {
-        *lock(&self.figures.withholding) = peers;
-    }
-
-    pub fn peers_withholding_blocks(&self) -> Vec<PublicKey> {
-        lock(&self.figures.withholding).clone()
     }
 
     pub fn set_mempool_counts(&self, mempool: &Mempool) {

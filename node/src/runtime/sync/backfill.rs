@@ -1,7 +1,7 @@
 //! Fetches the blocks from before a node's history in the background. A node needs this if it started from a snapshot, or has lost its
 //! ledger.
 //!
-//! [`BackfillPlan`] chooses the peers to ask, and verifies each block by the hash in the one above it. This module sends the requests, and writes
+//! [`BackfillPlan`] chooses the blocks to fetch, and verifies each block by the hash in the one above it. This module sends the requests, and writes
 //! and indexes the blocks. A whole segment is added before the log's first block at once ([`ledger::store::prepend`]), and then to the
 //! index. A crash loses only the blocks that were not yet written.
 //!
@@ -18,7 +18,7 @@ use crate::{
     runtime::{
         lock,
         monitoring::jobs::Job,
-        services::{Services, download_deadline::DownloadDeadline},
+        services::Services,
         storage::{
             pruning::{Pruning, segment_limits},
             recovery::damage::Hole,
@@ -31,10 +31,11 @@ use ledger::{
     store::{Prepender, StoreError},
     units::Height,
 };
+use node_network::{FetchVerdict, Wanted};
 use node_sync::backfill::{
     BackfillPlan, BackfillStep, BlockRequest, POLL_INTERVAL, PeerBlocks, pause_after,
 };
-use p2p::{Fault, Peer, Request, Response};
+use p2p::{Fault, Peer, Response};
 use std::{
     sync::{
         Arc, Mutex,
@@ -72,7 +73,6 @@ pub fn start(
             store,
             stopping,
             tokio,
-            started: Instant::now(),
         };
         let result = backfill.run(|| services.progress().is_some());
         services.jobs.report(Job::Backfill, result);
@@ -85,7 +85,6 @@ struct Backfill<'a> {
     store: BackfillStore,
     stopping: watch::Receiver<bool>,
     tokio: Tokio,
-    started: Instant,
 }
 
 impl Backfill<'_> {
@@ -114,13 +113,13 @@ impl Backfill<'_> {
             }
             let begun = Instant::now();
             let peers = PeerBlocks::of_all(&self.context.heads.statuses());
-            let step = plan.next(self.started.elapsed(), &peers);
+            let step = plan.next(&peers);
             if step == BackfillStep::Write {
                 self.write(&mut plan)?;
             }
             drop(paused);
             match step {
-                BackfillStep::Request(block_request) => self.ask(&mut plan, block_request),
+                BackfillStep::Request(request) => self.ask(&mut plan, &request),
                 BackfillStep::Write => {}
                 BackfillStep::Wait => {
                     if self.stops_within(POLL_INTERVAL) {
@@ -141,7 +140,7 @@ impl Backfill<'_> {
     }
 
     /// Creates a plan that begins below the log's lowest block, once that block exists and is indexed. `None` if the node stops before.
-    fn create_plan(&mut self) -> Result<Option<BackfillPlan<Peer>>, StoreError> {
+    fn create_plan(&mut self) -> Result<Option<BackfillPlan>, StoreError> {
         loop {
             let chain = self.context.chain;
             if chain.is_indexed_from_first_block() {
@@ -165,38 +164,38 @@ impl Backfill<'_> {
         Ok(payload.and_then(|payload| CommittedBlock::from_log(&payload).ok()))
     }
 
-    fn ask(&mut self, plan: &mut BackfillPlan<Peer>, block_request: BlockRequest<Peer>) {
-        let BlockRequest { peer, from, count } = block_request;
-        let request = Request::Blocks {
-            from,
-            max: u32::try_from(count).unwrap_or(u32::MAX),
+    fn ask(&mut self, plan: &mut BackfillPlan, request: &BlockRequest<Peer>) {
+        let BackfillContext {
+            driver, network, ..
+        } = self.context;
+        let wanted = Wanted::Blocks {
+            from: request.from,
+            max: request.count,
         };
-        let network = self.context.network.clone();
         let stopping = &mut self.stopping;
         let answer = self.tokio.block_on(async {
-            let deadline = DownloadDeadline::from_now();
             tokio::select! {
-                answer = deadline.request(&network, peer, request) => answer,
+                answer = driver.fetch(wanted, &request.holders) => answer,
                 _ = stopping.wait_for(|stopping| *stopping) => None,
             }
         });
-        let now = self.started.elapsed();
+        let Some((peer, response)) = answer else {
+            return plan.record_no_answer();
+        };
+        let blocks = match &response {
+            Response::Blocks(blocks) => blocks.iter().map(|block| &block.0).collect(),
+            _ => Vec::new(),
+        };
         plan.set_batch_bytes(network.batch_bytes());
-        match answer {
-            Some(Response::Blocks(blocks)) => {
-                let blocks: Vec<&[u8]> = blocks.iter().map(|b| b.0.as_slice()).collect();
-                if let Err(error) = plan.record_answer(block_request, &blocks, now) {
-                    tracing::warn!(%peer, %error, "a peer sent a wrong block and is not asked for blocks again");
-                    self.context.network.penalize(peer, Fault::WrongContent);
-                }
-            }
-            // The peer no longer has the blocks, did not answer in time, or sent a malformed answer that the network has already
-            // penalized.
-            _ => plan.pause_peer(peer, now),
-        }
+        let verdict = plan.record_answer(request.count, &blocks).unwrap_or_else(|error| {
+            tracing::warn!(%peer, %error, "a peer sent a wrong block and is not asked for blocks again");
+            network.penalize(peer, Fault::WrongContent);
+            FetchVerdict::Invalid
+        });
+        driver.judge(peer, verdict);
     }
 
-    fn write(&mut self, plan: &mut BackfillPlan<Peer>) -> Result<(), StoreError> {
+    fn write(&mut self, plan: &mut BackfillPlan) -> Result<(), StoreError> {
         let segment = plan.take_segment();
         self.store.prepender.prepend(&segment)?;
         // The index can be rebuilt from the log, so an error here only affects queries.

@@ -46,6 +46,8 @@ pub fn gather<'a>(context: &TrustContext<'a>) -> SyncFacts<'a, Peer> {
         snapshot_chunks: snapshots.newest().map(|newest| newest.chunks),
         connected: connected.map(|peer| (peer, network.key_of(peer))).collect(),
         peers: heads.statuses(),
-        withholding: replica.peers_withholding_blocks(),
+        withholding: context
+            .driver
+            .read(|core, now| core.peers_withholding_blocks(now)),
     }
 }

@@ -4,8 +4,8 @@ use crate::runtime::{
     chain_view::ChainView,
     monitoring::{diagnostics::Diagnostics, jobs::Jobs},
     services::{
-        Services, banned_peers::BannedPeers, identity::Identity, peer_heads::PeerHeads,
-        replica_handle::ReplicaHandle, sync_status::SyncStatus,
+        Services, banned_peers::BannedPeers, driver::NetworkDriver, identity::Identity,
+        peer_heads::PeerHeads, replica_handle::ReplicaHandle, sync_status::SyncStatus,
     },
     snapshots::SnapshotService,
 };
@@ -19,6 +19,7 @@ pub struct TrustContext<'a> {
     pub chain: &'a ChainView,
     pub diagnostics: &'a Diagnostics,
     pub heads: &'a PeerHeads,
+    pub driver: &'a Arc<NetworkDriver>,
     pub jobs: &'a Jobs,
     pub network: &'a Network,
     pub replica: &'a ReplicaHandle,
@@ -42,6 +43,7 @@ pub struct BackfillContext<'a> {
     pub id: &'a Identity,
     pub chain: &'a ChainView,
     pub heads: &'a PeerHeads,
+    pub driver: &'a Arc<NetworkDriver>,
     pub jobs: &'a Jobs,
     pub network: &'a Network,
 }
@@ -74,6 +76,7 @@ impl Services {
             chain: &self.chain,
             diagnostics: &self.diagnostics,
             heads: &self.heads,
+            driver: &self.driver,
             jobs: &self.jobs,
             network: &self.network,
             replica: &self.replica,
@@ -99,6 +102,7 @@ impl Services {
             id: &self.id,
             chain: &self.chain,
             heads: &self.heads,
+            driver: &self.driver,
             jobs: &self.jobs,
             network: &self.network,
         }

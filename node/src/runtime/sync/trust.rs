@@ -10,6 +10,7 @@ use ledger::{
     light::{Checkpoint, LightBlock, TrustRoot},
     units::{Height, TimestampMs},
 };
+use node_network::Wanted;
 use node_sync::trust::{
     self, FollowStep, HeaderAnswer, HeaderFollower, TICK_EVERY, Trust, TrustFailure, TrustInput,
     TrustOutput, TrustSearch,
@@ -70,7 +71,8 @@ pub async fn find(
         for output in search.handle(time_since(began), &facts::gather(context), input) {
             match output {
                 TrustOutput::Ask { peer, height } => requests.push(async move {
-                    let answer = ask_header(context.network, peer, height).await;
+                    let answer = context.driver.fetch(Wanted::Header(height), &[peer]).await;
+                    let answer = header_of(answer.map(|(_, response)| response));
                     TrustInput::Header {
                         peer,
                         height,
@@ -110,17 +112,17 @@ pub async fn find(
     }
 }
 
-async fn ask_header(network: &Network, peer: Peer, height: Height) -> HeaderAnswer {
-    match network.request(peer, Request::Light { height }).await {
-        Ok(Response::Light(Some(bytes))) => HeaderAnswer::Bytes(bytes.0),
-        Ok(Response::Light(None)) => HeaderAnswer::NotFound,
+fn header_of(response: Option<Response>) -> HeaderAnswer {
+    match response {
+        Some(Response::Light(Some(bytes))) => HeaderAnswer::Bytes(bytes.0),
+        Some(Response::Light(None)) => HeaderAnswer::NotFound,
         _ => HeaderAnswer::Failed,
     }
 }
 
 /// A peer's unverified header. One that has pruned it sends the next one that it has.
 pub async fn light_block(network: &Network, peer: Peer, height: Height) -> Option<LightBlock> {
-    ask_header(network, peer, height).await.decode()
+    header_of(network.request(peer, Request::Light { height }).await.ok()).decode()
 }
 
 /// The header of `height`, if the peer's headers lead to it from `root`.

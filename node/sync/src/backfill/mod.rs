@@ -1,4 +1,4 @@
-//! Plans the backfill: which blocks to request from which peer, and whether an answer is correct.
+//! Plans the backfill: which blocks to request, which peers have them, and whether an answer is correct.
 //!
 //! The plan goes down from the lowest block that the node has. That block's header contains the hashes of its parent and of the parent's
 //! certificate. So the next lower block is identified before anybody is asked, and so on down to the first.
@@ -7,8 +7,6 @@
 //! Nothing is trusted from a peer. A block must have the hash that the block above it names. Its transactions must match its header, and
 //! their outcomes its transactions root. Its certificate is taken from the block above and not from the peer. Only the figures beside the
 //! outcomes are not verified ([`CommittedBlock::outcomes`]).
-//!
-//! A peer that sends something wrong is never asked again. A peer that has no blocks, or does not answer, is not asked for 30 seconds.
 //!
 //! # Bounds
 //! Memory holds at most one segment of 16 MiB and one answer. If an answer has fewer blocks than requested, the next request asks only for
@@ -23,9 +21,9 @@ use ledger::{
     store::{BlockRecord, SegmentLimits},
     units::Height,
 };
+use node_network::FetchVerdict;
 use std::{
-    collections::{BTreeMap, HashMap, HashSet, VecDeque},
-    hash::Hash,
+    collections::{BTreeMap, VecDeque},
     time::Duration,
 };
 
@@ -39,10 +37,6 @@ const BLOCKS_PER_REQUEST_MAX: u64 = 64;
 const ANSWER_BYTES: usize = 1 << 20;
 /// Collected blocks are written when they have this many bytes, which makes one file of the log.
 const SEGMENT_BYTES: u64 = 16 << 20;
-/// How long a peer that could not help is not asked.
-const PEER_PAUSE: Duration = Duration::from_secs(30);
-/// Peers that are remembered in each list; more than a node has.
-const PEERS_MAX: usize = 1024;
 
 /// A peer, and the range of blocks that it says it has.
 #[derive(Clone, Copy, Debug)]
@@ -69,14 +63,14 @@ pub fn pause_after(took: Duration) -> Duration {
 }
 
 /// A request for `count` blocks, starting at `from`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BlockRequest<P> {
-    pub peer: P,
+    pub holders: Vec<P>,
     pub from: Height,
-    pub count: u64,
+    pub count: u32,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BackfillStep<P> {
     /// Send this request, and report the result.
     Request(BlockRequest<P>),
@@ -155,7 +149,7 @@ impl NextBlock {
 }
 
 /// Plans the requests from the log's lowest block down to the first block.
-pub struct BackfillPlan<P> {
+pub struct BackfillPlan {
     wanted: Option<NextBlock>,
     /// The height before the first block of the chain.
     base: Height,
@@ -166,14 +160,11 @@ pub struct BackfillPlan<P> {
     blocks_per_request: u64,
     /// The size at which peers end an answer.
     batch_bytes: usize,
-    /// The number of the last request to each peer, so that they take turns.
-    asked: HashMap<P, u64>,
-    requests: u64,
-    paused: HashMap<P, Duration>,
-    banned_peers: HashSet<P>,
+    /// Whether the last request has got no answer.
+    is_unanswered: bool,
 }
 
-impl<P: Copy + Ord + Hash> BackfillPlan<P> {
+impl BackfillPlan {
     pub fn below(lowest: &CommittedBlock, base: Height) -> Self {
         Self {
             wanted: NextBlock::below(lowest, base),
@@ -186,10 +177,7 @@ impl<P: Copy + Ord + Hash> BackfillPlan<P> {
             },
             blocks_per_request: BLOCKS_PER_REQUEST_MAX,
             batch_bytes: usize::MAX,
-            asked: HashMap::new(),
-            requests: 0,
-            paused: HashMap::new(),
-            banned_peers: HashSet::new(),
+            is_unanswered: false,
         }
     }
 
@@ -200,7 +188,7 @@ impl<P: Copy + Ord + Hash> BackfillPlan<P> {
     }
 
     /// What to do next, given the blocks that peers have.
-    pub fn next(&mut self, now: Duration, peers: &[PeerBlocks<P>]) -> BackfillStep<P> {
+    pub fn next<P: Copy>(&mut self, peers: &[PeerBlocks<P>]) -> BackfillStep<P> {
         let Some(wanted) = self.wanted.as_ref().map(|wanted| wanted.height) else {
             return if self.collected.is_empty() {
                 BackfillStep::Done
@@ -213,16 +201,13 @@ impl<P: Copy + Ord + Hash> BackfillPlan<P> {
         {
             return BackfillStep::Write;
         }
-        self.paused.retain(|_, until| *until > now);
-        let can_help = |candidate: &&PeerBlocks<P>| {
-            (candidate.earliest..=candidate.latest).contains(&wanted)
-                && !self.banned_peers.contains(&candidate.peer)
-                && !self.paused.contains_key(&candidate.peer)
-        };
-        let turn = |candidate: &&PeerBlocks<P>| self.asked.get(&candidate.peer).copied();
-        let Some(PeerBlocks { peer, earliest, .. }) =
-            peers.iter().filter(can_help).min_by_key(turn).copied()
-        else {
+        let holders = peers
+            .iter()
+            .filter(|peer| (peer.earliest..=peer.latest).contains(&wanted));
+        // The request must suit each of the holders.
+        let earliest = holders.clone().map(|holder| holder.earliest).max();
+        let is_unanswered = std::mem::take(&mut self.is_unanswered);
+        let Some(earliest) = earliest.filter(|_| !is_unanswered) else {
             // Write the collected blocks now, so that they are not lost, however long the wait is.
             return if self.collected.is_empty() {
                 BackfillStep::Wait
@@ -234,58 +219,41 @@ impl<P: Copy + Ord + Hash> BackfillPlan<P> {
             .0
             .saturating_sub(self.blocks_per_request.saturating_sub(1));
         let from = Height(lowest.max(earliest.0).max(1));
-        let count = wanted.0 - from.0 + 1;
-        self.requests += 1;
-        if self.asked.len() >= PEERS_MAX {
-            self.asked.clear();
-        }
-        self.asked.insert(peer, self.requests);
-        BackfillStep::Request(BlockRequest { peer, from, count })
+        BackfillStep::Request(BlockRequest {
+            holders: holders.map(|holder| holder.peer).collect(),
+            from,
+            count: u32::try_from(wanted.0 - from.0 + 1).unwrap_or(u32::MAX),
+        })
+    }
+
+    pub const fn record_no_answer(&mut self) {
+        self.is_unanswered = true;
     }
 
     /// Processes a peer's answer: blocks in ascending order from the requested height on. It may have fewer than requested.
     ///
     /// # Errors
-    /// [`WrongAnswer`] if the answer is wrong. The correct blocks above the wrong one are kept, and the peer is not asked again.
+    /// [`WrongAnswer`] if the answer is wrong. The correct blocks above the wrong one are kept.
     pub fn record_answer(
         &mut self,
-        block_request: BlockRequest<P>,
+        asked: u32,
         blocks: &[impl AsRef<[u8]>],
-        now: Duration,
-    ) -> Result<(), WrongAnswer> {
-        let result = self.check_answer(block_request, blocks, now);
-        if result.is_err() {
-            if self.banned_peers.len() >= PEERS_MAX {
-                self.banned_peers.clear();
-            }
-            self.banned_peers.insert(block_request.peer);
-        }
-        result
-    }
-
-    fn check_answer(
-        &mut self,
-        block_request: BlockRequest<P>,
-        blocks: &[impl AsRef<[u8]>],
-        now: Duration,
-    ) -> Result<(), WrongAnswer> {
+    ) -> Result<FetchVerdict, WrongAnswer> {
         let found = blocks.len() as u64;
-        let asked = block_request.count;
+        let asked = u64::from(asked);
         if found > asked {
             let found = blocks.len();
             return Err(WrongAnswer::TooManyBlocks { found, asked });
         }
         if found == 0 {
-            self.pause_peer(block_request.peer, now);
-            return Ok(());
+            return Ok(FetchVerdict::Failed);
         }
         if found < asked {
             // The answer ends too early to be checked against the block above. Ask for fewer blocks, so that all fit into one answer.
             self.blocks_per_request = found;
             // Ask the same peer again. Otherwise a liar could keep all requests small with short
             // answers, which are never verified.
-            self.asked.remove(&block_request.peer);
-            return Ok(());
+            return Ok(FetchVerdict::Partial);
         }
         let bytes: usize = blocks.iter().map(|block| block.as_ref().len()).sum();
         for block in blocks.iter().rev() {
@@ -303,20 +271,12 @@ impl<P: Copy + Ord + Hash> BackfillPlan<P> {
                 .saturating_mul(2)
                 .min(BLOCKS_PER_REQUEST_MAX);
         }
-        Ok(())
+        Ok(FetchVerdict::Complete)
     }
 
     /// Sets the size at which peers end an answer. Requests stay below it, since a part is of no use.
     pub const fn set_batch_bytes(&mut self, bytes: usize) {
         self.batch_bytes = bytes;
-    }
-
-    /// Does not ask a peer for a while, since it could not help or did not answer.
-    pub fn pause_peer(&mut self, peer: P, now: Duration) {
-        if self.paused.len() >= PEERS_MAX {
-            self.paused.clear();
-        }
-        self.paused.insert(peer, now + PEER_PAUSE);
     }
 
     /// Removes a segment of the highest collected blocks, and returns them in ascending order. They

@@ -11,7 +11,7 @@ use ledger::{
     units::Height,
 };
 use node_folder::test_chain::Chain;
-use std::time::Duration;
+use node_network::FetchVerdict;
 
 type Peer = u8;
 
@@ -26,7 +26,7 @@ fn peer_blocks(peer: Peer, earliest: u64, latest: u64) -> PeerBlocks<Peer> {
 }
 
 /// A plan that begins below the block at `height`.
-fn plan(chain: &Chain, height: u64) -> BackfillPlan<Peer> {
+fn plan(chain: &Chain, height: u64) -> BackfillPlan {
     BackfillPlan::below(block(chain, height), Height::GENESIS)
 }
 
@@ -43,25 +43,25 @@ fn block_request(step: BackfillStep<Peer>) -> BlockRequest<Peer> {
 }
 
 /// The answer of an honest peer, which has room for `room` blocks.
-fn answer(chain: &Chain, block_request: BlockRequest<Peer>, room: u64) -> Vec<Vec<u8>> {
-    let heights = block_request.from.0..block_request.from.0 + block_request.count.min(room);
+fn answer(chain: &Chain, block_request: &BlockRequest<Peer>, room: u64) -> Vec<Vec<u8>> {
+    let heights =
+        block_request.from.0..block_request.from.0 + u64::from(block_request.count).min(room);
     heights.map(|h| codec::encode(block(chain, h))).collect()
 }
 
 /// Runs the plan with honest peers until there is nothing to do, and returns everything that was written.
 fn run(
-    plan: &mut BackfillPlan<Peer>,
+    plan: &mut BackfillPlan,
     chain: &Chain,
     peers: &[PeerBlocks<Peer>],
     room: u64,
 ) -> Vec<BlockRecord> {
     let mut written: Vec<BlockRecord> = Vec::new();
-    let now = Duration::ZERO;
     for _ in 0..1_000 {
-        match plan.next(now, peers) {
+        match plan.next(peers) {
             BackfillStep::Request(block_request) => {
-                let blocks = answer(chain, block_request, room);
-                plan.record_answer(block_request, &blocks, now).unwrap();
+                let blocks = answer(chain, &block_request, room);
+                plan.record_answer(block_request.count, &blocks).unwrap();
             }
             BackfillStep::Write => {
                 let mut segment = plan.take_segment();
@@ -93,12 +93,9 @@ fn the_plan_ends_at_the_first_block() {
     let mut whole = plan(&chain, 200);
     let written = run(&mut whole, &chain, &[peer_blocks(1, 1, 200)], 1_000);
     assert_are(&chain, &written, 1..200);
-    assert_eq!(whole.next(Duration::ZERO, &[]), BackfillStep::Done);
+    assert_eq!(whole.next::<Peer>(&[]), BackfillStep::Done);
     // This log already begins with the first block.
-    assert_eq!(
-        plan(&chain, 1).next(Duration::ZERO, &[]),
-        BackfillStep::Done
-    );
+    assert_eq!(plan(&chain, 1).next::<Peer>(&[]), BackfillStep::Done);
 }
 
 /// Each answer has few blocks, and each peer has only a part of the chain.
@@ -125,27 +122,20 @@ fn short_answers_and_peers_that_have_pruned_are_sufficient() {
     let mut part = plan(&chain, 150);
     let written = run(&mut part, &chain, &peers[..2], 1_000);
     assert_are(&chain, &written, 30..150);
-    assert_eq!(part.next(Duration::ZERO, &peers[..2]), BackfillStep::Wait);
+    assert_eq!(part.next(&peers[..2]), BackfillStep::Wait);
     let written = run(&mut part, &chain, &peers, 1_000);
     assert_are(&chain, &written, 1..30);
 }
 
+/// The fetcher asks the same peer again after a partial answer.
 #[test]
 fn a_peer_cannot_avoid_verification_by_short_answers() {
-    let chain = Chain::new(150);
-    let mut plan = plan(&chain, 150);
-    let peers = [peer_blocks(1, 1, 150), peer_blocks(2, 1, 150)];
-    let mut false_answers = 0;
-    while let BackfillStep::Request(request) = plan.next(Duration::ZERO, &peers) {
-        let mut blocks = answer(&chain, request, 1_000);
-        if request.peer == 2 {
-            blocks = vec![b"not a block".to_vec()];
-            false_answers += 1;
-        }
-        let _ = plan.record_answer(request, &blocks, Duration::ZERO);
-    }
-    assert_eq!(false_answers, 2);
-    assert_are(&chain, &plan.take_segment(), 1..150);
+    let mut plan = plan(&Chain::new(150), 150);
+    let mut verdict = || {
+        let request = block_request(plan.next(&[peer_blocks(1, 1, 150)]));
+        plan.record_answer(request.count, &[b"not a block"]).ok()
+    };
+    assert_eq!([verdict(), verdict()], [Some(FetchVerdict::Partial), None]);
 }
 
 /// A wrong block is rejected, the blocks above it are kept, and another peer is asked for the rest.
@@ -166,23 +156,17 @@ fn wrong_blocks_are_rejected() {
         }),
     ];
     let chain = Chain::new(20);
-    let now = Duration::ZERO;
     for (what, spoil) in spoiled {
         let mut plan = plan(&chain, 20);
-        let asked = block_request(plan.next(now, &[peer_blocks(1, 1, 20)]));
-        let mut blocks = answer(&chain, asked, 1_000);
+        let asked = block_request(plan.next(&[peer_blocks(1, 1, 20)]));
+        let mut blocks = answer(&chain, &asked, 1_000);
         let mut bad = block(&chain, 15).clone();
         spoil(&mut bad);
         blocks[14] = codec::encode(&bad);
-        let error = plan.record_answer(asked, &blocks, now).unwrap_err();
+        let error = plan.record_answer(asked.count, &blocks).unwrap_err();
         assert!(error.to_string().contains("block 15"), "{what}: {error}");
         let written = plan.take_segment();
         assert_are(&chain, &written, 16..20);
-        assert_eq!(
-            plan.next(now, &[peer_blocks(1, 1, 20)]),
-            BackfillStep::Wait,
-            "{what}"
-        );
         let written = run(
             &mut plan,
             &chain,
@@ -197,14 +181,13 @@ fn wrong_blocks_are_rejected() {
 #[test]
 fn answers_that_do_not_match_the_request_are_rejected() {
     let chain = Chain::new(10);
-    let now = Duration::ZERO;
     let error = |change: fn(&Chain, &mut Vec<Vec<u8>>)| {
         let mut plan = plan(&chain, 10);
-        let asked = block_request(plan.next(now, &[peer_blocks(1, 1, 10)]));
-        let mut blocks = answer(&chain, asked, 1_000);
+        let asked = block_request(plan.next(&[peer_blocks(1, 1, 10)]));
+        let mut blocks = answer(&chain, &asked, 1_000);
         change(&chain, &mut blocks);
-        let error = plan.record_answer(asked, &blocks, now).unwrap_err();
-        assert_eq!(plan.next(now, &[peer_blocks(1, 1, 10)]), BackfillStep::Wait);
+        let error = plan.record_answer(asked.count, &blocks).unwrap_err();
+        assert!(plan.take_segment().is_empty());
         error
     };
     assert!(matches!(
@@ -233,46 +216,35 @@ fn answers_that_do_not_match_the_request_are_rejected() {
 #[test]
 fn a_certificate_comes_from_the_block_above() {
     let chain = Chain::new(10);
-    let now = Duration::ZERO;
     let mut plan = plan(&chain, 10);
-    let asked = block_request(plan.next(now, &[peer_blocks(1, 1, 10)]));
-    let mut blocks = answer(&chain, asked, 1_000);
+    let asked = block_request(plan.next(&[peer_blocks(1, 1, 10)]));
+    let mut blocks = answer(&chain, &asked, 1_000);
     let mut other = block(&chain, 9).clone();
     other.certificate = certify(&other.block.header, &keys(1, 4)[..1]);
     assert_ne!(other.certificate, block(&chain, 9).certificate);
     blocks[8] = codec::encode(&other);
-    plan.record_answer(asked, &blocks, now).unwrap();
+    plan.record_answer(asked.count, &blocks).unwrap();
     assert_are(&chain, &plan.take_segment(), 1..10);
 }
 
 #[test]
-fn peers_take_turns_and_one_that_cannot_help_rests() {
-    let chain = Chain::new(10);
-    let begun = Duration::ZERO;
+fn a_request_suits_all_holders_and_is_not_repeated_at_once() {
     let peers = [
         peer_blocks(1, 1, 10),
-        peer_blocks(2, 1, 10),
+        peer_blocks(2, 4, 10),
         peer_blocks(3, 5, 8),
     ];
-    let mut plan = plan(&chain, 10);
-    let first = block_request(plan.next(begun, &peers)).peer;
-    let second = block_request(plan.next(begun, &peers)).peer;
+    let mut plan = plan(&Chain::new(10), 10);
+    let request = block_request(plan.next(&peers));
     assert_eq!(
-        [first.min(second), first.max(second)],
-        [1, 2],
-        "3 does not have block 9"
+        (&request.holders[..], request.from),
+        (&[1, 2][..], Height(4))
     );
-    plan.pause_peer(1, begun);
-    for _ in 0..3 {
-        assert_eq!(block_request(plan.next(begun, &peers)).peer, 2);
-    }
-    // An answer without any block counts as no help.
-    let asked = block_request(plan.next(begun, &peers));
-    plan.record_answer(asked, &Vec::<Vec<u8>>::new(), begun)
-        .unwrap();
-    assert_eq!(plan.next(begun, &peers), BackfillStep::Wait);
-    let later = begun + Duration::from_secs(60);
-    assert_eq!(block_request(plan.next(later, &peers)).count, 9);
+    let verdict = plan.record_answer(request.count, &Vec::<Vec<u8>>::new());
+    assert_eq!(verdict.unwrap(), FetchVerdict::Failed);
+    plan.record_no_answer();
+    assert_eq!(plan.next(&peers), BackfillStep::Wait);
+    assert_eq!(block_request(plan.next(&peers)), request);
 }
 
 /// Large blocks are written in segments, so memory never holds more than one segment.
@@ -280,16 +252,15 @@ fn peers_take_turns_and_one_that_cannot_help_rests() {
 fn memory_is_bounded_by_a_segment() {
     let chain = Chain::new(3);
     let mut plan = plan(&chain, 3);
-    let now = Duration::ZERO;
-    let asked = block_request(plan.next(now, &[peer_blocks(1, 2, 3)]));
+    let asked = block_request(plan.next(&[peer_blocks(1, 2, 3)]));
     assert_eq!((asked.from, asked.count), (Height(2), 1));
-    plan.record_answer(asked, &answer(&chain, asked, 9), now)
+    plan.record_answer(asked.count, &answer(&chain, &asked, 9))
         .unwrap();
     plan.collected_bytes = super::SEGMENT_BYTES;
-    assert_eq!(plan.next(now, &[peer_blocks(1, 1, 3)]), BackfillStep::Write);
+    assert_eq!(plan.next(&[peer_blocks(1, 1, 3)]), BackfillStep::Write);
     assert_are(&chain, &plan.take_segment(), 2..3);
     assert_eq!(
-        block_request(plan.next(now, &[peer_blocks(1, 1, 3)])).from,
+        block_request(plan.next(&[peer_blocks(1, 1, 3)])).from,
         Height(1)
     );
 }

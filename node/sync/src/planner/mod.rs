@@ -5,7 +5,7 @@
 //!
 //! # Trust
 //! What peers claim to have decides only what is tried. A false offer costs one attempt. A false
-//! claim to have the next block delays a snapshot by a minute, and again if the peer reconnects.
+//! claim to have the next block delays a snapshot by 20 seconds.
 
 use crate::{
     SyncFacts, SyncMode, Time,
@@ -29,7 +29,7 @@ const JOIN_RETRY_AFTER: Duration = Duration::from_secs(1);
 const RETRY_AFTER: Duration = Duration::from_secs(30);
 /// The next block counts as gone when all peers that claim it have withheld it for this time.
 /// An honest peer may fail a few requests, and a snapshot costs this node its older blocks.
-const WITHHELD_MAX: Duration = Duration::from_secs(30);
+const WITHHELD_MAX: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Copy, Debug)]
 pub struct SyncSettings {

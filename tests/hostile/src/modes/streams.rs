@@ -8,7 +8,7 @@ use crate::{
 };
 use anyhow::Result;
 use ledger::{codec, hash::Address, units::Height};
-use node::replica::router::{Needs, Packet};
+use node_network::{Needs, Packet};
 use p2p::Network;
 use std::sync::Arc;
 

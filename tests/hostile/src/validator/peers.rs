@@ -6,7 +6,7 @@ use ledger::{
     block::{CertifiedHeader, CommittedBlock},
     codec,
     envelope::Envelope,
-    hash::{BlockHash, TxId},
+    hash::TxId,
     keys::PublicKey,
     transaction::{SignedTransaction, verify_batch},
     units::Height,
@@ -116,27 +116,23 @@ async fn ask_head(validator: Arc<Validator>, peer: Peer) {
         certificate,
     }) = codec::decode(&head.0, HEAD_BYTES_MAX)
     {
-        let _ = validator.inputs.send(Input::PeerHead {
-            peer: peer.public_key(),
-            height: header.height,
-            block: certificate.block,
-            // The other nodes are honest, so their heads need no check.
-            proven: true,
-        });
+        let _ = validator
+            .inputs
+            .send(Input::PeerHead(node::replica::PeerHead {
+                peer: peer.public_key(),
+                height: header.height,
+                block: certificate.block,
+                // The other nodes are honest, so their heads need no check.
+                proven: true,
+            }));
     }
 }
 
 /// Requests transactions of a block from a peer.
-pub async fn fetch_bodies(
-    validator: Arc<Validator>,
-    from: PublicKey,
-    block: BlockHash,
-    mut missing: Vec<TxId>,
-) {
+pub async fn fetch_bodies(validator: Arc<Validator>, from: PublicKey, mut missing: Vec<TxId>) {
     let Some(peer) = Peer::from_public_key(&from) else {
         return;
     };
-    missing.sort();
     missing.truncate(p2p::BODIES_ASKED_MAX);
     let answer = validator
         .network
@@ -148,10 +144,7 @@ pub async fn fetch_bodies(
             .filter_map(|body| SignedTransaction::decode(&body.0).ok());
         let verified = verify_batch(decoded.collect(), &validator.chain);
         let transactions = verified.into_iter().flatten().collect();
-        let _ = validator.inputs.send(Input::Bodies {
-            block,
-            transactions,
-        });
+        let _ = validator.inputs.send(Input::Bodies(transactions));
     }
 }
 

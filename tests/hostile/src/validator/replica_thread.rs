@@ -9,8 +9,8 @@ use ledger::{
     units::Height,
 };
 use node::replica::{
-    Config, Effect, Input, Journal, JournalError, Now, Replica, Start, Timeouts, Timer,
-    VotingStart, mempool,
+    Config, Effect, Input, Journal, JournalError, MissingPart, NetworkCommand, Now, Replica, Start,
+    Timeouts, Timer, VotingStart, mempool,
 };
 use std::{
     cmp::Reverse,
@@ -21,7 +21,7 @@ use std::{
     },
     time::{Duration, Instant},
 };
-use tokio::runtime::Handle;
+use tokio::{runtime::Handle, task::JoinHandle};
 
 /// How often the thread checks whether it should stop.
 const CHECK_STOP_EVERY: Duration = Duration::from_millis(200);
@@ -57,6 +57,8 @@ pub struct ReplicaThread {
     replica: Replica,
     timers: BinaryHeap<Reverse<(Instant, Timer)>>,
     tokio: Handle,
+    /// The open request for blocks.
+    fetching: Option<JoinHandle<()>>,
 }
 
 impl ReplicaThread {
@@ -93,6 +95,7 @@ impl ReplicaThread {
             replica,
             timers: BinaryHeap::new(),
             tokio: tokio.clone(),
+            fetching: None,
         };
         std::thread::spawn(move || {
             thread.apply(effects);
@@ -129,28 +132,37 @@ impl ReplicaThread {
         }
     }
 
+    fn send(&mut self, command: NetworkCommand) {
+        let validator = || Arc::clone(&self.validator);
+        match command {
+            NetworkCommand::Broadcast(message) => self.validator.publish_replaced(message),
+            NetworkCommand::FetchProposed(all) => {
+                for missing in all {
+                    if let (MissingPart::Bodies(ids), Some(from)) =
+                        (missing.part, missing.holders.first())
+                    {
+                        self.tokio
+                            .spawn(super::peers::fetch_bodies(validator(), *from, ids));
+                    }
+                }
+            }
+            NetworkCommand::FetchBlocks(missing)
+                if self.fetching.as_ref().is_none_or(JoinHandle::is_finished) =>
+            {
+                let fetch =
+                    super::peers::fetch_blocks(validator(), missing.holders[0], missing.from);
+                self.fetching = Some(self.tokio.spawn(fetch));
+            }
+            _ => {}
+        }
+    }
+
     fn apply(&mut self, effects: Vec<Effect>) {
         for effect in effects {
             match effect {
-                Effect::Broadcast(message) => self.validator.publish_replaced(message),
+                Effect::Network(command) => self.send(command),
                 Effect::SetTimer(timer, after) => {
                     self.timers.push(Reverse((Instant::now() + after, timer)));
-                }
-                Effect::FetchBodies {
-                    targets,
-                    block,
-                    missing,
-                } => {
-                    for from in targets.validators {
-                        let (validator, missing) = (Arc::clone(&self.validator), missing.clone());
-                        self.tokio
-                            .spawn(super::peers::fetch_bodies(validator, from, block, missing));
-                    }
-                }
-                Effect::FetchBlocks { from, height, .. } => {
-                    let validator = Arc::clone(&self.validator);
-                    self.tokio
-                        .spawn(super::peers::fetch_blocks(validator, from, height));
                 }
                 Effect::Committed(committed) => {
                     self.validator.set_head(Head {

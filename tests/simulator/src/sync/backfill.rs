@@ -1,20 +1,15 @@
 //! Fetches the blocks from before a snapshot with the real [`BackfillPlan`], and checks each one.
 
 use super::micros;
-use crate::{
-    Event, Simulation, Violation,
-    fetching::{Fetch, SyncObject},
-};
+use crate::{Event, Simulation, Violation};
 use ledger::{
     block::CommittedBlock,
     store::{BlockRecord, SegmentLimits},
 };
-use node_sync::backfill::{
-    BackfillPlan, BackfillStep, BlockRequest, POLL_INTERVAL, PeerBlocks, pause_after,
-};
+use node_network::{FetchVerdict, NetworkInput, Wanted};
+use node_sync::backfill::{BackfillPlan, BackfillStep, POLL_INTERVAL, PeerBlocks, pause_after};
 use std::time::Duration;
 
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// Small segments, so that crashes come between them.
 const SEGMENT: SegmentLimits = SegmentLimits {
     bytes: u64::MAX,
@@ -24,9 +19,9 @@ const SEGMENT: SegmentLimits = SegmentLimits {
 #[derive(Default)]
 pub(super) struct Backfill {
     /// `None` until the node has a block to go down from.
-    plan: Option<BackfillPlan<usize>>,
-    /// The open request, and when it was sent.
-    request: Option<(BlockRequest<usize>, Duration)>,
+    plan: Option<BackfillPlan>,
+    requested_at: Duration,
+    /// Also the ticket of the fetch that the tick begins.
     next_tick: u64,
 }
 
@@ -78,18 +73,14 @@ impl Simulation {
             .plan
             .get_or_insert_with(|| BackfillPlan::below(lowest, self.origin.state.height()));
         plan.limit_segments(SEGMENT);
-        if let Some((unanswered, _)) = backfill.request.take() {
-            plan.pause_peer(unanswered.peer, now);
-        }
-        let wait = match plan.next(now, &PeerBlocks::of_all(&process.peers.statuses)) {
+        let wait = match plan.next(&PeerBlocks::of_all(&process.peers.statuses)) {
             BackfillStep::Request(request) => {
-                backfill.request = Some((request, now));
-                self.request(
-                    node,
-                    request.peer,
-                    Fetch::Object(SyncObject::OldBlocks(request)),
-                );
-                REQUEST_TIMEOUT
+                backfill.requested_at = now;
+                let wanted = Wanted::Blocks {
+                    from: request.from,
+                    max: request.count,
+                };
+                return self.fetch_for_sync(node, number, wanted, &request.holders);
             }
             BackfillStep::Write => {
                 for record in plan.take_segment().iter().rev() {
@@ -104,29 +95,46 @@ impl Simulation {
         Ok(())
     }
 
+    pub(crate) fn give_up_backfill(&mut self, node: usize, ticket: u64) {
+        if let Some(Backfill {
+            plan: Some(plan),
+            next_tick,
+            ..
+        }) = &mut self.process(node).backfill
+            && *next_tick == ticket
+        {
+            plan.record_no_answer();
+            self.schedule_backfill_tick(node, Duration::ZERO);
+        }
+    }
+
     pub(super) fn receive_old_blocks(
         &mut self,
         node: usize,
-        answered: BlockRequest<usize>,
+        peer: usize,
+        count: u32,
         blocks: &[Vec<u8>],
     ) -> Result<(), Violation> {
         let now = self.elapsed();
         let Some(Backfill {
             plan: Some(plan),
-            request,
+            requested_at,
             ..
         }) = &mut self.process(node).backfill
         else {
             return Ok(());
         };
-        let Some((_, sent_at)) = request.take_if(|(open, _)| *open == answered) else {
-            return Ok(());
-        };
-        if let Err(error) = plan.record_answer(answered, blocks, now) {
-            self.check_accusation(node, answered.peer, &error.to_string())?;
+        let pause = pause_after(now - *requested_at);
+        let verdict = plan.record_answer(count, blocks);
+        if let Err(error) = &verdict {
+            self.check_accusation(node, peer, &error.to_string())?;
         }
-        self.schedule_backfill_tick(node, pause_after(now - sent_at));
-        Ok(())
+        self.schedule_backfill_tick(node, pause);
+        let verdict = verdict.unwrap_or(FetchVerdict::Invalid);
+        self.drive(
+            node,
+            NetworkInput::Verdict(self.nodes[peer].public_key, verdict),
+        )
     }
 
     fn prepend(&mut self, node: usize, record: &BlockRecord) -> Result<(), Violation> {

@@ -141,14 +141,14 @@ impl Simulation {
         let store = &mut self.nodes[node].disk.snapshots;
         match output {
             Output::AskManifest { peer, id } => {
-                self.request(node, peer, Fetch::Object(SyncObject::Manifest(id)))
+                self.request(node, peer, Fetch::Object(SyncObject::Manifest(id)));
             }
             Output::AskChunk { chunk, .. } if store.fetched.contains_key(&chunk.id()) => {
                 let what = format!("it requests chunk {}, which it has", chunk.id());
                 return Err(self.unexpected(node, what));
             }
             Output::AskChunk { peer, chunk } => {
-                self.request(node, peer, Fetch::Object(SyncObject::Chunk(chunk.into())))
+                self.request(node, peer, Fetch::Object(SyncObject::Chunk(chunk.into())));
             }
             Output::Read { chunk } => {
                 let id = ChunkId(chunk.hash);

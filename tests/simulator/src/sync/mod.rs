@@ -4,13 +4,11 @@ mod backfill;
 mod download;
 mod peers;
 
-use crate::{
-    Event, Node, Random, Simulation, Violation, World,
-    fetching::{Fetch, SyncObject},
-};
+use crate::{Event, Node, Random, Simulation, Violation, World, fetching::SyncObject};
 use backfill::Backfill;
 use download::Download;
 use ledger::{block::CertifiedHeader, light::Checkpoint, state::State};
+use node_network::Wanted;
 use node_sync::{
     SyncFacts, SyncMode, Time,
     planner::{Planner, Stage, SyncSettings, SyncStep},
@@ -103,7 +101,7 @@ impl Node {
     }
 }
 
-fn micros(time: Duration) -> u64 {
+pub(crate) fn micros(time: Duration) -> u64 {
     u64::try_from(time.as_micros()).unwrap_or(u64::MAX / 2)
 }
 
@@ -169,9 +167,7 @@ impl Simulation {
                 .map(|peer| (*peer, self.nodes[*peer].public_key))
                 .collect(),
             peers,
-            withholding: replica
-                .map(Replica::peers_withholding_blocks)
-                .unwrap_or_default(),
+            withholding: this.driver.core.peers_withholding_blocks(self.elapsed()),
         };
         call(process_of(&mut self.nodes[node]), now, &facts)
     }
@@ -239,7 +235,8 @@ impl Simulation {
         for output in outputs {
             match output {
                 TrustOutput::Ask { peer, height } => {
-                    self.request(node, peer, Fetch::Object(SyncObject::Header(height)))
+                    let ticket = self.next_number();
+                    self.fetch_for_sync(node, ticket, Wanted::Header(height), &[peer])?;
                 }
                 TrustOutput::KeepHeaders(blocks) => {
                     for block in &blocks {
@@ -280,7 +277,7 @@ impl Simulation {
             }
             SyncObject::Manifest(id) => self.receive_manifest(node, peer, id, objects.pop()),
             SyncObject::Chunk(request) => self.receive_chunk(node, peer, &request, objects.pop()),
-            SyncObject::OldBlocks(request) => self.receive_old_blocks(node, request, &objects),
+            SyncObject::OldBlocks(_, count) => self.receive_old_blocks(node, peer, count, &objects),
         }
     }
 }

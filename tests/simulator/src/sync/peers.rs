@@ -2,11 +2,12 @@
 
 use crate::{Simulation, Violation};
 use ledger::{block::CertifiedHeader, hash::BlockHash, units::Height};
+use node_network::{Heartbeat, NetworkInput};
 use node_sync::{
     heads::{PeerStatus, check_head},
     planner::Stage,
 };
-use replica::Input;
+use replica::PeerHead;
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -44,13 +45,26 @@ impl Simulation {
         if is_connected {
             known.statuses.insert(peer, status);
         }
-        let input = Input::PeerHead {
+        let head = PeerHead {
             peer: self.nodes[peer].public_key,
             height,
             block: head.map_or(BlockHash::default(), |head| head.certificate.block),
             proven,
         };
-        self.step(node, input)
+        self.drive(node, NetworkInput::Head(head))
+    }
+
+    pub(crate) fn record_heartbeat(&mut self, node: usize, peer: usize, heartbeat: &Heartbeat) {
+        let status = self.process(node).peers.statuses.get_mut(&peer);
+        if let Some(status) = status.filter(|known| known.height <= heartbeat.height) {
+            status.height = heartbeat.height;
+            status.earliest_block = heartbeat.earliest_block;
+        }
+    }
+
+    /// As in a real node, more than two blocks count as behind.
+    pub(crate) fn is_behind(&mut self, node: usize) -> bool {
+        self.nodes[node].disk.height().after(2) < self.process(node).peers.highest_certified
     }
 
     pub(crate) fn forget_status(&mut self, node: usize, peer: usize) {

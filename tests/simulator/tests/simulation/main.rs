@@ -2,6 +2,7 @@
 //! failure names its seed, which replays it.
 
 mod limited_links;
+mod scale;
 mod slow_nodes;
 
 use ledger::{

@@ -1,38 +1,25 @@
 //! The replica's inputs of block sync: peers' heads, their blocks, and the timer.
 
-use super::{CHECK_PEERS_AFTER, EMPTY_ANSWERS_MAX, QueuedBlock};
+use super::{CHECK_PEERS_AFTER, QueuedBlock};
 use crate::{
     ConsensusError, Effect, Replica, Timer,
-    io::StepContext,
+    io::{MissingBlocks, NetworkCommand, PeerHead, StepContext},
     malachite_context::{self, Chain},
     waiting::HeightPhase,
 };
 use arc_malachitebft_core_consensus as library;
 use arc_malachitebft_core_types as core;
-use ledger::{
-    block::Block, certificate::Certificate, hash::BlockHash, keys::PublicKey, units::Height,
-};
+use ledger::{block::Block, certificate::Certificate, keys::PublicKey};
 use std::sync::Arc;
 
 impl Replica {
-    /// The peers that were asked for blocks several times since the last commit, and sent none.
-    pub fn peers_withholding_blocks(&self) -> Vec<PublicKey> {
-        if self.block_sync.has_block(self.next_height()) {
-            return Vec::new();
-        }
-        let peers = self.block_sync.peers.iter();
-        peers
-            .filter(|(_, peer)| peer.empty_answers >= EMPTY_ANSWERS_MAX)
-            .map(|(key, _)| *key)
-            .collect()
-    }
-
-    pub(crate) fn receive_peer_head(
-        &mut self,
-        peer: PublicKey,
-        (height, block): (Height, BlockHash),
-        proven: bool,
-    ) {
+    pub(crate) fn receive_peer_head(&mut self, head: PeerHead) {
+        let PeerHead {
+            peer,
+            height,
+            block,
+            proven,
+        } = head;
         self.block_sync.record_height(peer, height.next());
         self.block_sync.set_proven(&peer, proven);
         self.voting.record_claim(height);
@@ -79,27 +66,23 @@ impl Replica {
         }
     }
 
-    /// Requests blocks if a peer is ahead. `timed_out` says that the current height, or the last request, has taken too long.
+    /// Requests blocks if a peer is ahead. `timed_out` says that the current height has taken too long.
     pub(crate) fn request_blocks(&mut self, timed_out: bool) {
         let height = self.next_height();
         if timed_out {
-            self.block_sync.end_turn();
             self.emit(Effect::SetTimer(
                 Timer::BlockSync(height),
                 CHECK_PEERS_AFTER,
             ));
         }
-        // The block would bring all its transactions a second time.
-        if self.candidates.has_block_under_way() && self.decided <= height.next() {
-            return;
-        }
-        let validators = self.state.next_validators();
-        for (from, request) in self.block_sync.next_requests(height, validators) {
-            self.emit(Effect::FetchBlocks {
+        let from = self.block_sync.first_missing(height);
+        let holders = self.block_sync.holders(from, &self.config.key.public_key());
+        if !holders.is_empty() && !self.block_sync.is_filled(1) {
+            self.send(NetworkCommand::FetchBlocks(MissingBlocks {
                 from,
-                height: request.height,
-                max: request.max,
-            });
+                holders,
+                is_far_behind: self.decided > height.next(),
+            }));
         }
     }
 
@@ -109,7 +92,8 @@ impl Replica {
         blocks: &[(Arc<Block>, Certificate)],
         step: &mut StepContext<'_>,
     ) -> Result<(), ConsensusError> {
-        for (block, certificate) in self.block_sync.accept_answer(&peer, blocks) {
+        self.block_sync.record_answer(&peer, blocks.len());
+        for (block, certificate) in blocks {
             let fits =
                 certificate.height == block.header.height && certificate.block == block.hash();
             if !fits {

@@ -18,7 +18,7 @@ use ledger::{
     validators::ValidatorSet,
 };
 use std::{
-    collections::HashMap,
+    collections::{HashMap, HashSet},
     fmt,
     sync::Mutex,
     time::{Duration, Instant},
@@ -89,27 +89,46 @@ pub fn block_in_future(block: TimestampMs, now: TimestampMs) -> Option<String> {
 
 /// The last offset of each connected validator, and when it was measured.
 #[derive(Default)]
-pub struct ValidatorClocks(Mutex<HashMap<Address, (Instant, ClockOffset)>>);
+pub struct ValidatorClocks {
+    offsets: Mutex<HashMap<Address, (Instant, ClockOffset)>>,
+    /// The validators whose last heartbeat had a wrong time. It may only have been delayed.
+    doubtful: Mutex<HashSet<Address>>,
+}
 
 impl ValidatorClocks {
     pub fn is_due(&self, validator: &Address) -> bool {
-        let last = lock(&self.0).get(validator).map(|(at, _)| *at);
+        let last = lock(&self.offsets).get(validator).map(|(at, _)| *at);
         last.is_none_or(|at| at.elapsed() >= ASK_EVERY)
     }
 
     pub fn record(&self, validator: Address, offset: ClockOffset) {
-        lock(&self.0).insert(validator, (Instant::now(), offset));
+        lock(&self.offsets).insert(validator, (Instant::now(), offset));
+        lock(&self.doubtful).remove(&validator);
+    }
+
+    pub fn record_heartbeat(&self, validator: Address, theirs: TimestampMs, now: TimestampMs) {
+        match ClockOffset::measure(theirs, now, now).filter(|offset| !offset.is_too_large()) {
+            Some(offset) => self.record(validator, offset),
+            None => {
+                lock(&self.doubtful).insert(validator);
+            }
+        }
+    }
+
+    pub fn doubtful(&self) -> HashSet<Address> {
+        lock(&self.doubtful).clone()
     }
 
     /// Whether the clock of a connected validator agrees with that of this node.
     pub fn confirm_own(&self) -> bool {
-        lock(&self.0)
+        lock(&self.offsets)
             .values()
             .any(|(_, offset)| !offset.is_too_large())
     }
 
     pub fn retain(&self, is_connected: impl Fn(&Address) -> bool) {
-        lock(&self.0).retain(|validator, _| is_connected(validator));
+        lock(&self.offsets).retain(|validator, _| is_connected(validator));
+        lock(&self.doubtful).retain(is_connected);
     }
 
     /// Whose clock is wrong, each with a sentence. `own` is this node's address.
@@ -119,7 +138,7 @@ impl ValidatorClocks {
         validators: &ValidatorSet,
         name: impl Fn(&Address) -> String,
     ) -> Vec<(Address, String)> {
-        let offsets = lock(&self.0).clone();
+        let offsets = lock(&self.offsets).clone();
         let known = validators.iter().filter_map(|validator| {
             let measured = offsets.get(&validator.address).map(|(_, offset)| *offset);
             let offset = measured.or((validator.address == own).then_some(ClockOffset(0)))?;

@@ -28,6 +28,8 @@ pub struct NodeFigures<'a> {
     pub double_signers: usize,
     pub roots_differing: usize,
     pub links_saturated: usize,
+    /// The messages and bytes of each kind.
+    pub sent: std::collections::BTreeMap<&'static str, (u64, u64)>,
     /// The transactions of this node's clients that wait for the links.
     pub gossip_backlog: usize,
     pub snapshots: SnapshotFigures,
@@ -211,6 +213,23 @@ impl NodeFigures<'_> {
         page.gauge("links_saturated", help, self.links_saturated);
         let help = "Transactions of this node's clients that wait for room on the links";
         page.gauge("gossip_backlog_transactions", help, self.gossip_backlog);
+        let sent = || {
+            self.sent
+                .iter()
+                .map(|(kind, sent)| (label("kind", kind), *sent))
+        };
+        let help = "Messages sent on direct streams";
+        page.counters(
+            "sent_messages",
+            help,
+            sent().map(|(kind, (count, _))| (kind, count)),
+        );
+        let help = "Bytes sent on direct streams, without framing";
+        page.counters(
+            "sent_bytes",
+            help,
+            sent().map(|(kind, (_, bytes))| (kind, bytes)),
+        );
         let help = "Gossip messages dropped";
         page.counter("gossip_dropped", help, network.gossip_dropped);
         let dropped = self.instruments.dropped().chain([

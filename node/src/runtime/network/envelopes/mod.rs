@@ -231,7 +231,10 @@ fn open(
             dropped(DropReason::Malformed);
             return None;
         }
-    } else if context.envelopes.is_copy_of_direct(&claimed.signature) {
+    } else if context
+        .driver
+        .read(|core, _| core.is_copy_of_direct(&claimed.signature))
+    {
         context
             .network
             .verdict(gossip.id, gossip.from, Verdict::Keep);
@@ -247,7 +250,9 @@ fn open(
     let envelope = envelope.verify_origin(&context.id.chain_id);
     let envelope = envelope.map_err(|_| dropped(DropReason::Forged)).ok()?;
     if gossip.id.is_direct() {
-        context.envelopes.remember_direct(envelope.signature);
+        context
+            .driver
+            .read(|core, _| core.remember_direct(envelope.signature));
     }
     let filter = Arc::clone(filter);
     let settle: ReportAccepted = match forwarder {
@@ -274,27 +279,6 @@ fn open(
     Some((opened, transactions.collect()))
 }
 
-/// Whether some node may get an envelope only if this one forwards it. Its origin has sent it to all
-/// its peers but a crowd, which fetches what it lacks.
-fn may_be_lacking(
-    context: &GossipContext<'_>,
-    gossip: &Gossip,
-    origin: &PublicKey,
-    from_validator: bool,
-) -> bool {
-    if context.network.key_of(gossip.from) != *origin {
-        return true;
-    }
-    let origin = origin.address();
-    context.relay.route(|router, _| {
-        if from_validator {
-            router.has_peer_without(&origin)
-        } else {
-            !gossip.id.is_direct() || router.has_peer_beyond(&origin)
-        }
-    })
-}
-
 fn pass_on(
     context: &GossipContext<'_>,
     envelope: OpenedEnvelope,
@@ -319,9 +303,13 @@ fn pass_on(
         }
         return;
     };
-    let is_forwarded = !is_far_behind && may_be_lacking(context, &gossip, &origin, from_validator);
+    let from = context.network.key_of(gossip.from);
+    let is_forwarded = !is_far_behind
+        && context
+            .driver
+            .read(|core, _| core.forwards_envelope(&from, &origin, gossip.id.is_direct()));
     if is_forwarded && gossip.id.is_direct() {
-        context.envelopes.publish(gossip.data.clone());
+        context.driver.publish(gossip.data.clone());
     }
     verdict(if is_forwarded {
         Verdict::Accept

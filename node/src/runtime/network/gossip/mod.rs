@@ -16,6 +16,7 @@ mod consensus;
 use super::{
     envelopes::{self, EnvelopeFilter},
     gossip_context::GossipContext,
+    statuses,
 };
 use crate::runtime::{
     monitoring::{alarms::Alarms, instruments::DropReason},
@@ -75,7 +76,12 @@ impl GossipThreads {
             let _ = replica_starts.recv_timeout(WAIT_FOR_REPLICA_MAX.saturating_sub(waited));
             if let Some(services) = vote_service.upgrade() {
                 let batch = batch.into_iter().map(|(_, gossip)| gossip);
-                consensus::check(&services.gossip_context(), &mut checker, batch);
+                consensus::check(
+                    &services.gossip_context(),
+                    &mut checker,
+                    batch,
+                    |peer, heartbeat| statuses::record_heartbeat(&services, peer, heartbeat),
+                );
             }
         };
         let check_attestations = move |batch: Vec<Queued>, _| {

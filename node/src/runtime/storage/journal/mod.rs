@@ -23,11 +23,13 @@ use std::{
     path::PathBuf,
     sync::{Arc, Mutex},
     thread::{self, JoinHandle},
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 /// After a smaller block the replica has less to do than it costs to start a thread.
 const OVERLAPPED_BYTES_MIN: usize = 32 << 10;
+/// A local SSD syncs faster than this, and a network volume slower.
+const SLOW_SYNC: Duration = Duration::from_millis(4);
 
 /// The write-ahead log and the block log.
 pub struct DiskJournal {
@@ -43,6 +45,8 @@ pub struct DiskJournal {
     log_syncs: Option<Histogram>,
     /// Whether the write-ahead log has records to sync. Other syncs would flatter its histogram.
     has_appended: bool,
+    /// How long the replica has waited for the last sync.
+    waited: Duration,
 }
 
 impl DiskJournal {
@@ -56,6 +60,7 @@ impl DiskJournal {
             wal_syncs: None,
             log_syncs: None,
             has_appended: false,
+            waited: Duration::ZERO,
         }
     }
 
@@ -80,6 +85,11 @@ impl DiskJournal {
         self.forget_records_of(height)
     }
 
+    /// How long the last sync took, if it was slow. Each sync is returned once.
+    pub fn take_slow_sync(&mut self) -> Option<Duration> {
+        Some(std::mem::take(&mut self.waited)).filter(|waited| *waited >= SLOW_SYNC)
+    }
+
     /// `bytes` is an encoded [`CommittedBlock`].
     fn write_block(
         &mut self,
@@ -96,8 +106,11 @@ impl DiskJournal {
                 .map_err(|e| failed(&e))?;
             timed(syncs.as_ref(), || log.sync())
         };
+        self.waited = Duration::ZERO;
         if !is_overlapped {
+            let begun = Instant::now();
             write()?;
+            self.waited = begun.elapsed();
             return self.forget_records_of(height);
         }
         let writer = thread::Builder::new().name("block-writer".into());
@@ -164,10 +177,16 @@ impl Journal for DiskJournal {
         self.finish_commit()?;
         let has_appended = std::mem::take(&mut self.has_appended);
         let histogram = self.wal_syncs.as_ref().filter(|_| has_appended);
-        match &mut self.wal {
-            Some(wal) => timed(histogram, || wal.sync()),
-            None => Ok(()),
+        let begun = Instant::now();
+        if let Some(wal) = &mut self.wal {
+            timed(histogram, || wal.sync())?;
         }
+        self.waited = begun.elapsed();
+        Ok(())
+    }
+
+    fn was_commit_slow(&self) -> bool {
+        self.waited >= SLOW_SYNC
     }
 
     fn allow_voting_from(&mut self, height: Height) -> Result<(), JournalError> {

@@ -24,7 +24,7 @@ use std::{
 
 /// The maximum size of an encoded report: 256 validators of 57 bytes, and a hash.
 pub const REPORT_BYTES_MAX: usize = 15 << 10;
-/// How long a report counts. Validators are asked every second.
+/// How long a report counts. Validators send one every two seconds.
 const VALID_FOR: Duration = Duration::from_secs(4);
 
 /// The absent ones among a set of validators.

@@ -6,7 +6,6 @@ use crate::{
         Input, Now,
         filter::MessageFilter,
         message::{Message, SignedVote},
-        router::{Packet, Router},
         signature_cache::SignatureCache,
         signer::{SignerError, signer},
     },
@@ -21,7 +20,8 @@ use ledger::{
     units::{Height, Round},
     validators::ValidatorSet,
 };
-use p2p::{Gossip, Verdict};
+use node_network::{Heartbeat, NetworkInput, Packet};
+use p2p::{Gossip, Peer, Verdict};
 
 /// The most votes that are verified in one batch, before their messages are checked one by one.
 const BATCH_VOTES_MAX: usize = 256;
@@ -31,8 +31,11 @@ pub(super) fn check(
     context: &GossipContext<'_>,
     checker: &mut MessageChecker,
     batch: impl Iterator<Item = Gossip>,
+    on_heartbeat: impl Fn(Peer, &Heartbeat),
 ) {
-    let messages: Vec<_> = batch.filter_map(|gossip| decode(context, gossip)).collect();
+    let messages: Vec<_> = batch
+        .filter_map(|gossip| decode(context, gossip, &on_heartbeat))
+        .collect();
     if let Some(state) = context.chain.newest_state() {
         let all = messages.iter().map(|(_, message)| message);
         checker.verify_together(all, &ChainPosition::of(context, &state));
@@ -43,7 +46,11 @@ pub(super) fn check(
 }
 
 /// Also handles the packets that are no consensus messages.
-fn decode(context: &GossipContext<'_>, gossip: Gossip) -> Option<(Gossip, Message)> {
+fn decode(
+    context: &GossipContext<'_>,
+    gossip: Gossip,
+    on_heartbeat: impl Fn(Peer, &Heartbeat),
+) -> Option<(Gossip, Message)> {
     let packet = if gossip.id.is_direct() {
         Packet::decode(&gossip.data)
     } else {
@@ -51,12 +58,15 @@ fn decode(context: &GossipContext<'_>, gossip: Gossip) -> Option<(Gossip, Messag
     };
     match packet {
         Ok(Packet::Message(message)) => return Some((gossip, message)),
-        Ok(Packet::Notice(notice)) => context.envelopes.receive(gossip.from, notice),
-        Ok(stuck) => {
-            let from = context.network.key_of(gossip.from);
-            context
-                .relay
-                .route(|router, now| router.help(&from, &stuck, now));
+        Ok(packet) => {
+            if let Packet::Heartbeat(heartbeat) = &packet {
+                on_heartbeat(gossip.from, heartbeat);
+            }
+            context.driver.step(NetworkInput::Packet {
+                from: context.network.key_of(gossip.from),
+                packet,
+                by_gossip: false,
+            });
         }
         Err(_) => context.drop_gossip(&gossip, DropReason::Malformed),
     }
@@ -80,11 +90,16 @@ fn pass_on(
     };
     let mut verdict = timing.verdict();
     if timing != MessageTiming::FarAhead {
-        let relay = |router: &mut Router, now| {
-            router.receive(&from, message.clone(), !gossip.id.is_direct(), now);
-            router.forwards_gossip_of(&from)
-        };
-        if !context.relay.route(relay) && verdict == Verdict::Accept {
+        context.driver.step(NetworkInput::Packet {
+            from,
+            packet: Packet::Message(message.clone()),
+            by_gossip: !gossip.id.is_direct(),
+        });
+        if verdict == Verdict::Accept
+            && !context
+                .driver
+                .read(|core, _| core.forwards_gossip_of(&from))
+        {
             verdict = Verdict::Keep;
         }
         if let Message::Vote(SignedVote { vote, .. }) = &message {

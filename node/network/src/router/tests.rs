@@ -1,7 +1,9 @@
 //! Connects routers as their links say, and checks who gets which message, and how often.
 
-use super::*;
-use crate::message::{CompactBlock, SignedProposal};
+use super::{
+    repair::{REPEAT_PAUSE, STUCK_AFTER, STUCK_PAUSE_MAX},
+    *,
+};
 use ledger::{
     certificate::{BlockProposal, CommitSignature, Vote, VoteKind},
     codec,
@@ -10,6 +12,7 @@ use ledger::{
     test_chain::{header, key, keys, validator_set},
     units::Round,
 };
+use replica::message::{CompactBlock, SignedProposal};
 
 const BLOCK: BlockHash = BlockHash([9; 32]);
 
@@ -109,6 +112,8 @@ impl Routers {
             is_flooding: false,
             stream,
             needs: None,
+            protocol: Some(crate::HEARTBEAT_VERSION),
+            receives_gossip: true,
         });
         let router = self
             .routers
@@ -181,7 +186,7 @@ impl Routers {
     fn ask(&mut self, from: u8, to: u8, needs: &Needs) {
         let links = self.links.get_mut(&to).unwrap();
         let link = links.iter_mut().find(|link| link.key == public(from));
-        link.unwrap().needs = Some(Needs::decode(&codec::encode(needs)).unwrap());
+        link.unwrap().needs = Some(Needs::decode(&codec::encode(needs)).unwrap().into());
         self.routers
             .get_mut(&to)
             .unwrap()
@@ -270,13 +275,13 @@ fn a_stuck_validator_gets_the_votes_and_the_block_that_it_was_denied() {
     routers.broadcast(3, &vote(3, None));
     routers.wait(STUCK_AFTER / 2);
     assert_eq!(routers.receivers(&vote(1, None)), [2]);
-    (0..2).for_each(|_| routers.wait(STUCK_EVERY));
+    (0..2).for_each(|_| routers.wait(STUCK_PAUSE_MAX));
     let receivers = routers.receivers(&vote(1, None));
     assert!(receivers.contains(&3) && receivers.contains(&4));
 
     routers.whisper(1, 2, &proposal());
     routers.commit(2);
-    (0..2).for_each(|_| routers.wait(STUCK_EVERY));
+    (0..2).for_each(|_| routers.wait(STUCK_PAUSE_MAX));
     assert!(routers.receivers(&proposal()).contains(&3));
 }
 
@@ -289,7 +294,7 @@ fn a_stuck_validator_gets_a_block_that_it_has_when_it_is_proposed_again() {
     }
     routers.broadcast(1, &proposal());
     routers.whisper(1, 2, &again);
-    (0..3).for_each(|_| routers.wait(STUCK_EVERY));
+    (0..3).for_each(|_| routers.wait(STUCK_PAUSE_MAX));
     assert!(routers.receivers(&again).contains(&3));
     assert_eq!(routers.receivers(&proposal()), [2, 3, 4]);
 }
@@ -429,6 +434,8 @@ fn a_crowd_of_older_peers_gets_gossip_only_while_it_may_lead_to_a_validator() {
         is_flooding: false,
         stream: None,
         needs: None,
+        protocol: Some(crate::HEARTBEAT_VERSION),
+        receives_gossip: true,
     };
     assert!(needs_gossip(&|l| l.push(configured.clone())));
 }
@@ -451,4 +458,19 @@ fn a_flooding_stranger_gets_gossip_only_while_it_may_lead_to_a_validator() {
     assert!(gossips(0, 0));
     assert!(!gossips(10, 0));
     assert!(gossips(10, 4));
+}
+
+#[test]
+fn a_stuck_validator_gets_no_second_copy_and_asks_ever_less_often() {
+    let mut routers = Routers::all_validators();
+    routers.broadcast(1, &proposal());
+    routers.broadcast(1, &vote(1, None));
+    let mut pauses = Vec::new();
+    for _ in 0..5 {
+        let pause = routers.routers[&2].stuck.due.unwrap() - routers.now;
+        pauses.push(pause.as_millis());
+        routers.wait(pause);
+    }
+    assert_eq!(pauses, [250, 500, 1000, 2000, 2000]);
+    assert_eq!(routers.arrived.len(), 6);
 }

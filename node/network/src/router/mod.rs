@@ -5,12 +5,13 @@
 //! receiver says what it needs: a sender cannot tell a validator that is down from one behind a relay.
 //!
 //! # Protocol
-//! Each node tells each peer what it [`Needs`], and a peer sends nothing else. Whenever that
-//! changes, or the stream is new, the peer sends again what it holds of the current height.
+//! Each node tells each peer what it [`Needs`], and a peer sends nothing else. When a node asks for
+//! another signer, the peer also sends that signer's earlier messages of the current height.
 //!
 //! - A validator asks each other validator for that one's own messages. So each travels once.
-//! - For a validator that it is not connected to, it asks all peers. A peer without a vote asks on
-//!   in turn. A validator that is down therefore costs nothing.
+//! - For a validator that it is not connected to, it asks two validators that are, or else all
+//!   peers. A peer without a vote asks on in turn. A validator that is down costs nothing.
+//! - A set of votes is large, and most validators have its votes. So each node passes it to a few.
 //! - A node without a vote asks two validators for each decided block with its certificate.
 //! - A node with a peer that only gossip reaches gossips all messages, its own and those of others.
 //!   So does a node that more than eight strangers ask for votes. But if more than eight strangers
@@ -20,41 +21,40 @@
 //! # Faulty validators
 //! A faulty validator may send to some nodes only, or different things to each.
 //!
-//! - A validator whose height does not end soon says that it is [stuck](Packet::Stuck), to two
-//!   peers at a time and in turn. They answer with all that they hold, or with the decided block.
-//! - A vote that differs from most others is passed on to all validators when its height ends. So
-//!   double signing is noticed even if it delays nothing.
+//! - A validator that gets no new message for a while asks for what it lacks (see `repair`).
+//! - A vote that differs from most others is passed on to a few validators when its height ends.
+//!   So double signing is noticed even if it delays nothing.
 
 mod held;
 mod links;
-mod packet;
+mod repair;
 #[cfg(test)]
 mod tests;
 
 pub use links::PeerLink;
-pub use packet::{Needs, Packet};
 
-use super::message::{Message, SignedVote, VoteSet};
+use crate::packet::{Needs, Packet};
 use held::{HeldHeight, HeldMessage};
 use ledger::{
     certificate::Certificate, hash::Address, keys::PublicKey, state::entries::ValidatorSets,
     units::Height,
 };
-use links::{LinkState, Links};
+use links::{LinkState, Links, Turns};
+use repair::StuckTimer;
+use replica::message::{Message, SignedVote, VoteSet};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
     time::Duration,
 };
 
-/// A height is stuck this long after its first message. It is less than the timeouts of a round,
-/// and more than a height takes between continents.
-const STUCK_AFTER: Duration = Duration::from_millis(250);
-/// How often a validator says so again.
-const STUCK_EVERY: Duration = Duration::from_millis(500);
-const ASKED_WHEN_STUCK: usize = 2;
-/// A peer gets messages again at most this often.
-const REPEAT_PAUSE: Duration = Duration::from_millis(200);
+/// The validators that get a message which every node may send. Sending it to all would make the
+/// traffic of a failed round grow with the cube of their number.
+const FAN_OUT: usize = 4;
+/// Each peer beyond the first few adds this to the pause between two changes of the greetings.
+/// Otherwise each new connection of a forming network would cause a greeting to every peer.
+const GREETING_PAUSE_PER_PEER: Duration = Duration::from_millis(50);
+const FEW_PEERS: usize = 8;
 /// How often a node without a vote may change the validators that send it blocks.
 const FEEDERS_PAUSE: Duration = Duration::from_secs(1);
 
@@ -98,13 +98,22 @@ pub struct Router {
     height: Option<Height>,
     /// Those of this height and the next.
     validators: BTreeSet<Address>,
+    /// The sorted validators of this height, and those of the next.
+    voters: [Vec<Address>; 2],
     links: Links,
     /// The messages of this height and the next.
     held: BTreeMap<Height, HeldHeight>,
     decision: Option<Decision>,
     /// Peers whose needs have changed, and that get messages again when their pause ends.
     due_repeats: BTreeSet<Address>,
-    stuck_at: Option<Duration>,
+    stuck: StuckTimer,
+    greet_from: Duration,
+    has_due_greetings: bool,
+    /// Chooses the relays. All peers are asked to relay until the time, if one is set.
+    relay_turn: usize,
+    asks_all_until: Option<Duration>,
+    /// Chooses the validators of the next fan-out.
+    fan_out_turn: usize,
     /// Chooses the peers to ask for help, or for blocks.
     turn: usize,
     turn_ends: Duration,
@@ -121,7 +130,13 @@ impl Router {
             held: BTreeMap::new(),
             decision: None,
             due_repeats: BTreeSet::new(),
-            stuck_at: None,
+            voters: Default::default(),
+            stuck: StuckTimer::default(),
+            greet_from: Duration::ZERO,
+            has_due_greetings: false,
+            relay_turn: own.0[1].into(),
+            asks_all_until: None,
+            fan_out_turn: own.0[2].into(),
             // Nodes begin with different peers.
             turn: own.0[0].into(),
             turn_ends: Duration::ZERO,
@@ -137,8 +152,9 @@ impl Router {
     /// The replica runs, with the state after the block of `height`. Until then nothing is asked for.
     pub fn begin(&mut self, height: Height, sets: &ValidatorSets) {
         self.height = Some(height.next());
-        let validators = sets.next.iter().chain(sets.after_next.iter());
-        let validators: BTreeSet<Address> = validators.map(|v| v.address).collect();
+        self.voters =
+            [&sets.next, &sets.after_next].map(|set| set.iter().map(|one| one.address).collect());
+        let validators: BTreeSet<Address> = self.voters.iter().flatten().copied().collect();
         if validators != self.validators {
             self.validators = validators;
             self.ask_peers();
@@ -155,18 +171,34 @@ impl Router {
     /// Replaces the list of connected peers.
     pub fn set_links(&mut self, links: Vec<PeerLink>, now: Duration) {
         self.due_repeats.extend(self.links.replace(links));
-        self.ask_peers();
+        self.has_due_greetings = true;
+        if now < self.greet_from {
+            self.greet(true);
+        }
         self.tick(now);
     }
 
     fn ask_peers(&mut self) {
-        if self.height.is_some() {
-            self.links.serve(&self.own, &self.validators);
-            let new = self.links.new_needs(&self.own, &self.validators, self.turn);
-            let asks = new
-                .into_iter()
-                .map(|(to, needs)| Route::Greeting(to, needs));
-            self.routes.extend(asks);
+        self.greet(false);
+    }
+
+    fn greet(&mut self, only_new: bool) {
+        if self.height.is_none() {
+            return;
+        }
+        self.links.serve(&self.own, &self.validators);
+        if only_new && !self.links.has_ungreeted_peer() {
+            return;
+        }
+        let turns = Turns {
+            feeders: self.turn,
+            relays: self.asks_all_until.is_none().then_some(self.relay_turn),
+        };
+        for (peer, needs) in self
+            .links
+            .new_needs(&self.own, &self.validators, turns, only_new)
+        {
+            self.routes.push(Route::Greeting(peer, needs));
         }
     }
 
@@ -191,12 +223,16 @@ impl Router {
     /// Whether some peer may lead to a validator that lacks what a node without a vote has sent to
     /// all of its own peers.
     pub fn has_peer_beyond(&self, origin: &Address) -> bool {
-        let needs = self.links.0.get(origin).and_then(|p| p.link.needs.as_ref());
+        let needs = self
+            .links
+            .0
+            .get(origin)
+            .and_then(|p| p.link.needs.as_deref());
         let Some(Needs { unreached, .. }) = needs else {
             return true;
         };
         let others = self.links.0.iter().filter(|(a, _)| *a != origin);
-        let mut others = others.map(|(_, peer)| peer.link.needs.as_ref());
+        let mut others = others.map(|(_, peer)| peer.link.needs.as_deref());
         let reaches_more = |needs: Option<&Needs>| match needs {
             Some(needs) => !unreached.is_subset(&needs.unreached),
             None => !unreached.is_empty(),
@@ -207,20 +243,22 @@ impl Router {
     /// Sends a message of this node.
     pub fn broadcast(&mut self, message: Message, now: Duration) {
         let own = self.own;
-        let held = self.hold(message, None, now);
+        let (held, _) = self.hold(message, None, now);
         // Gossip takes a node's own messages to all its peers.
         if self.gossips() {
             self.gossip(held, true)
+        } else if held.signer.is_none() {
+            self.fan_out(&[held], |_, peer| peer.served.contains(&own))
         } else {
             self.send([&held], |_, peer| peer.served.contains(&own))
         }
     }
 
-    /// Relays a verified message that [passed the filter](super::filter) to those who need it.
+    /// Relays a verified message that [passed the filter](replica::filter) to those who need it.
     pub fn receive(&mut self, from: &PublicKey, message: Message, by_gossip: bool, now: Duration) {
         let from = from.address();
         let is_late = Some(message.height()) < self.height;
-        let held = self.hold(message, Some(from), now);
+        let (held, is_new) = self.hold(message, Some(from), now);
         if is_late {
             if held.is_first_hand && self.contradicts_decision(&held) {
                 self.send_to_validators(&[held]);
@@ -228,9 +266,17 @@ impl Router {
             return;
         }
         let own = self.own;
-        self.send([&held], |address, peer| {
+        let needs_it = |address: &Address, peer: &LinkState| {
             *address != from && peer.needs_relayed(&held, &own)
-        });
+        };
+        if held.signer.is_some() {
+            self.send([&held], needs_it);
+        } else {
+            let spreads = is_new && self.validators.len() > FAN_OUT + 1;
+            self.fan_out(std::slice::from_ref(&held), |address, peer| {
+                needs_it(address, peer) || spreads && *address != from && peer.served.contains(&own)
+            });
+        }
         if !by_gossip {
             self.gossip(held, false);
         }
@@ -244,23 +290,26 @@ impl Router {
         })
     }
 
-    fn hold(&mut self, message: Message, from: Option<Address>, now: Duration) -> HeldMessage {
+    /// Also returns whether the message is new.
+    fn hold(
+        &mut self,
+        message: Message,
+        from: Option<Address>,
+        now: Duration,
+    ) -> (HeldMessage, bool) {
         let about = message.height();
         let held = HeldMessage::new(message, from);
-        if self
+        let is_near = self
             .height
-            .is_some_and(|at| about == at || about == at.next())
-        {
-            self.held.entry(about).or_default().add(&held);
-            self.watch(now);
+            .is_some_and(|at| about == at || about == at.next());
+        let is_new = is_near && self.held.entry(about).or_default().add(&held);
+        if is_new && self.validators.contains(&self.own) {
+            self.stuck.start(now);
+            if self.height == Some(about) {
+                self.stuck.record_progress(from.is_none(), now);
+            }
         }
-        held
-    }
-
-    fn watch(&mut self, now: Duration) {
-        if !self.held.is_empty() && self.validators.contains(&self.own) {
-            self.stuck_at.get_or_insert(now + STUCK_AFTER);
-        }
+        (held, is_new)
     }
 
     /// A block is decided. `sets` are the validators after it.
@@ -278,91 +327,45 @@ impl Router {
             peer.has_decision = peer.wants_blocks();
         }
         self.send_to_validators(&ended.dissent());
-        if decision.proposal.is_none() && now >= self.turn_ends {
+        if decision.proposal.is_none()
+            && !self.validators.contains(&self.own)
+            && now >= self.turn_ends
+        {
             (self.turn, self.turn_ends) = (self.turn.wrapping_add(1), now + FEEDERS_PAUSE);
             self.ask_peers();
         }
         self.decision = Some(decision);
         self.begin(certificate.height, sets);
-        self.stuck_at = None;
-        self.watch(now);
-    }
-
-    /// Answers [`Packet::Stuck`].
-    pub fn help(&mut self, from: &PublicKey, stuck: &Packet, now: Duration) {
-        let (address, Packet::Stuck { height, blocks }) = (from.address(), stuck) else {
-            return;
-        };
-        let Some(peer) = self.links.0.get_mut(&address) else {
-            return;
-        };
-        let is_served = !peer.served.is_empty() || self.validators.contains(&address);
-        if !is_served || now < peer.repeat_from {
-            return;
+        self.stuck = StuckTimer::default();
+        if !self.held.is_empty() && self.validators.contains(&self.own) {
+            self.stuck.start(now);
         }
-        peer.repeat_from = now + REPEAT_PAUSE;
-        let decision = self.decision.iter();
-        let decision = decision.filter(|decision| decision.certificate.height == *height);
-        let mut messages: Vec<_> = decision.flat_map(Decision::messages).collect();
-        let held = self.held.get(height).into_iter().flat_map(HeldHeight::all);
-        messages.extend(held.filter(|held| held.signer != Some(address)).cloned());
-        messages.retain(|held| !held.first_proposes(blocks));
-        self.send(&messages, |to, _| *to == address);
+        self.has_due_greetings |= self.asks_all_until.take_if(|until| *until <= now).is_some();
     }
 
     /// When to call [`Router::tick`].
     pub fn next_tick(&self) -> Option<Duration> {
-        self.next_repeat().into_iter().chain(self.stuck_at).min()
-    }
-
-    /// When a peer whose needs have changed gets what it has missed.
-    pub fn next_repeat(&self) -> Option<Duration> {
         let waiting = self.due_repeats.iter().filter_map(|a| self.links.0.get(a));
-        waiting.map(|peer| peer.repeat_from).min()
+        let greetings = self.has_due_greetings.then_some(self.greet_from);
+        waiting
+            .map(|peer| peer.repeat_from)
+            .chain(greetings)
+            .chain(self.stuck.due)
+            .min()
     }
 
     pub fn tick(&mut self, now: Duration) {
+        if self.stuck.due.is_some_and(|due| due <= now) {
+            self.ask_for_help(now);
+        }
+        if self.has_due_greetings && now >= self.greet_from {
+            let further_peers = u32::try_from(self.links.0.len().saturating_sub(FEW_PEERS));
+            self.has_due_greetings = false;
+            self.greet_from = now + GREETING_PAUSE_PER_PEER * further_peers.unwrap_or(0);
+            self.ask_peers();
+        }
         for address in std::mem::take(&mut self.due_repeats) {
             self.repeat(address, now);
-        }
-        if let Some(height) = self
-            .height
-            .filter(|_| self.stuck_at.is_some_and(|at| at <= now))
-        {
-            (self.turn, self.stuck_at) = (self.turn.wrapping_add(1), Some(now + STUCK_EVERY));
-            let blocks = self.held.get(&height).map(HeldHeight::proposed_blocks);
-            let blocks = blocks.unwrap_or_default();
-            let asked = self
-                .links
-                .choose(&self.validators, ASKED_WHEN_STUCK, self.turn);
-            let to = asked.iter().map(|a| self.links.0[a].link.key).collect();
-            let packet = Arc::new(Packet::Stuck { height, blocks });
-            self.routes.push(Route::Direct(to, vec![packet]));
-        }
-    }
-
-    /// Sends a peer what it needs of the messages that have come before it asked.
-    fn repeat(&mut self, address: Address, now: Duration) {
-        let Some(peer) = self.links.0.get_mut(&address) else {
-            return;
-        };
-        if now < peer.repeat_from {
-            self.due_repeats.insert(address);
-            return;
-        }
-        let lacks_decision = peer.wants_blocks() && !peer.has_decision;
-        peer.has_decision |= lacks_decision;
-        let decision = self.decision.iter().filter(|_| lacks_decision);
-        let mut messages: Vec<_> = decision.flat_map(Decision::messages).collect();
-        let is_needed = |held: &&HeldMessage| match &held.signer {
-            Some(signer) => peer.served.contains(signer),
-            None => !peer.served.is_empty(),
-        };
-        let held = self.held.values().flat_map(HeldHeight::all);
-        messages.extend(held.filter(is_needed).cloned());
-        if !messages.is_empty() {
-            peer.repeat_from = now + REPEAT_PAUSE;
-            self.send(&messages, |to, _| *to == address);
         }
     }
 
@@ -374,8 +377,24 @@ impl Router {
 
     fn send_to_validators(&mut self, messages: &[HeldMessage]) {
         if !messages.is_empty() {
-            self.send(messages, |_, peer| !peer.served.is_empty());
+            self.fan_out(messages, |_, peer| !peer.served.is_empty());
         }
+    }
+
+    /// Like [`Self::send`], but only a few of the validators get the messages, in turn. Validators
+    /// of earlier releases do not pass them on, so all of them do.
+    fn fan_out(&mut self, messages: &[HeldMessage], is_for: impl Fn(&Address, &LinkState) -> bool) {
+        let validators = self.links.0.iter().filter(|(address, peer)| {
+            is_for(address, peer) && peer.link.has_heartbeats() && self.validators.contains(address)
+        });
+        let mut validators = Vec::from_iter(validators.map(|(address, _)| *address));
+        self.fan_out_turn = self.fan_out_turn.wrapping_add(FAN_OUT);
+        let first = self.fan_out_turn % validators.len().max(1);
+        validators.rotate_left(first);
+        let skipped = BTreeSet::from_iter(validators.into_iter().skip(FAN_OUT));
+        self.send(messages, |address, peer| {
+            is_for(address, peer) && !skipped.contains(address)
+        });
     }
 
     fn send<'a>(

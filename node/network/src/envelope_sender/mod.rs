@@ -27,10 +27,6 @@ mod log;
 mod tests;
 mod window;
 
-use super::{
-    io::{Input, Pace},
-    message::{GossipNotice, PROPOSAL_TRANSACTIONS_MAX, REPEATED_BYTES_MAX},
-};
 use ledger::{
     codec,
     envelope::{ENVELOPE_TRANSACTIONS_MAX, Envelope},
@@ -42,6 +38,10 @@ use ledger::{
 };
 use link::PacedLink;
 use log::{EnvelopeLog, SealedEnvelope};
+use replica::{
+    Input, Pace,
+    message::{GossipNotice, PROPOSAL_TRANSACTIONS_MAX, REPEATED_BYTES_MAX},
+};
 use std::{cmp::Reverse, collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
 /// An envelope is sealed when its transactions have this many bytes.

@@ -1,9 +1,11 @@
 //! The peers of a router: what each needs, and from that what this node asks of each.
 
-use super::{held::HeldMessage, packet::Needs};
+use super::held::HeldMessage;
+use crate::packet::{HEARTBEAT_VERSION, Needs};
 use ledger::{hash::Address, keys::PublicKey};
 use std::{
     collections::{BTreeMap, BTreeSet},
+    sync::Arc,
     time::Duration,
 };
 
@@ -13,6 +15,8 @@ const RELAYS_MAX: u8 = 6;
 const STRANGERS_MAX: usize = 8;
 /// The validators from which a node without a vote gets the decided blocks.
 const FEEDERS: usize = 2;
+/// The validators that relay the messages of one that this node is not connected to.
+const RELAYS_ASKED: usize = 2;
 
 /// A connected peer, as the network reports it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,7 +27,25 @@ pub struct PeerLink {
     /// The number of its direct stream, higher for a newer one. `None` if only gossip reaches it.
     pub stream: Option<u64>,
     /// `None` until it has said something.
-    pub needs: Option<Needs>,
+    pub needs: Option<Arc<Needs>>,
+    /// The version of the peer protocol. `None` until the peer has said which ones it speaks.
+    pub protocol: Option<u32>,
+    /// False for a peer that only sends and answers requests.
+    pub receives_gossip: bool,
+}
+
+impl PeerLink {
+    pub(crate) fn has_heartbeats(&self) -> bool {
+        self.stream.is_some() && self.protocol >= Some(HEARTBEAT_VERSION)
+    }
+}
+
+/// Which of several equal peers a node asks. Other turns choose other peers.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Turns {
+    pub feeders: usize,
+    /// `None`: all peers are asked to relay.
+    pub relays: Option<usize>,
 }
 
 #[derive(Debug)]
@@ -31,6 +53,8 @@ pub(super) struct LinkState {
     pub link: PeerLink,
     /// What it gets: the signers that it needs, or none if too many strangers came before it.
     pub served: BTreeSet<Address>,
+    /// The signers whose earlier messages it has got.
+    pub repeated: BTreeSet<Address>,
     is_refused: bool,
     /// It would need gossip, but floods or is one of a crowd, and leads to no missing validator.
     pub is_left_out: bool,
@@ -85,6 +109,7 @@ impl Links {
                 None => LinkState {
                     link,
                     served: BTreeSet::new(),
+                    repeated: BTreeSet::new(),
                     is_refused: false,
                     is_left_out: false,
                     requested: None,
@@ -125,6 +150,7 @@ impl Links {
                     peer.is_refused = true;
                 }
             }
+            peer.repeated.retain(|signer| peer.served.contains(signer));
         }
         self.leave_out_a_crowd(own, validators);
     }
@@ -183,28 +209,71 @@ impl Links {
         wanted
     }
 
-    /// What to ask of each peer, where that is not what was last asked of it. A signer is asked for its
-    /// own messages. All peers are asked for those of one that is not here.
+    /// The validators to ask for the messages of `signer`. `None` if too few are connected to it.
+    /// Other peers are not believed, because their keys cost nothing.
+    fn relays_of(
+        &self,
+        signer: &Address,
+        validators: &BTreeSet<Address>,
+        turn: usize,
+    ) -> Option<Vec<Address>> {
+        let reaches = |peer: &LinkState| {
+            peer.link
+                .needs
+                .as_ref()
+                .is_some_and(|needs| !needs.unreached.contains(signer))
+        };
+        let relays = self
+            .0
+            .iter()
+            .filter(|(address, peer)| reaches(peer) && validators.contains(address));
+        let mut relays = Vec::from_iter(relays.map(|(address, _)| *address));
+        // This order hardly changes when peers come and go, so the same relays stay.
+        let salt = signer.0[1] ^ turn.wrapping_mul(157).to_le_bytes()[0];
+        relays.sort_by_key(|relay| relay.0[1] ^ salt);
+        relays.get(..RELAYS_ASKED).map(<[_]>::to_vec)
+    }
+
+    pub fn has_ungreeted_peer(&self) -> bool {
+        self.0
+            .values()
+            .any(|peer| peer.link.stream.is_some() && peer.requested.is_none())
+    }
+
+    /// What to ask of each peer, where that is not what was last asked of it. A signer is asked for
+    /// its own messages. `only_new` leaves out the peers that were asked for something before.
     pub fn new_needs(
         &mut self,
         own: &Address,
         validators: &BTreeSet<Address>,
-        turn: usize,
+        turns: Turns,
+        only_new: bool,
     ) -> Vec<(PublicKey, Needs)> {
         let wanted = self.wanted(own, validators);
         let is_unreached = |signer: &&Address| *signer != own && !self.0.contains_key(signer);
         let unreached: BTreeSet<Address> =
             validators.iter().filter(is_unreached).copied().collect();
-        let mut relayed = wanted.clone();
-        relayed.retain(|signer, _| unreached.contains(signer));
+        let relays_of = |signer| self.relays_of(signer, validators, turns.relays?);
+        let relayed = wanted
+            .iter()
+            .filter(|(signer, _)| unreached.contains(signer));
+        let relayed =
+            Vec::from_iter(relayed.map(|(signer, hops)| (*signer, *hops, relays_of(signer))));
         let feeders = if validators.contains(own) {
             Vec::new()
         } else {
-            self.choose(validators, FEEDERS, turn)
+            self.choose(validators, FEEDERS, turns.feeders)
         };
         let mut new = Vec::new();
         for (address, peer) in &mut self.0 {
-            let mut signers = relayed.clone();
+            if only_new && peer.requested.is_some() {
+                continue;
+            }
+            let of_peer = relayed
+                .iter()
+                .filter(|(.., relays)| relays.as_ref().is_none_or(|all| all.contains(address)));
+            let mut signers =
+                BTreeMap::from_iter(of_peer.map(|(signer, hops, _)| (*signer, *hops)));
             signers.extend(wanted.get_key_value(address));
             let needs = Needs {
                 signers,

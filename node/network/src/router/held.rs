@@ -1,20 +1,20 @@
 //! The verified messages of one height that a router keeps, to send them again.
 
-use super::packet::{PROPOSALS_MAX, Packet};
-use crate::message::{Message, SignedVote};
+use crate::packet::{BITMAPS_MAX, HeldSummary, PROPOSALS_MAX, Packet, SETS_MAX, SetSubject};
 use ledger::{
     certificate::{Certificate, Vote},
     hash::{Address, BlockHash},
+    units::{Height, Round},
     validators::VALIDATORS_MAX,
 };
+use replica::message::{Message, SignedVote};
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
 };
 
-/// One round of the largest set, and less than may wait at a peer. Older rounds live on in sets.
-const VOTES_MAX: usize = 2 * VALIDATORS_MAX - 2 * SETS_MAX;
-const SETS_MAX: usize = 32;
+/// Two rounds of the largest set. Older rounds live on in sets.
+const VOTES_MAX: usize = 4 * VALIDATORS_MAX;
 
 #[derive(Clone, Debug)]
 pub(super) struct HeldMessage {
@@ -55,11 +55,42 @@ impl HeldMessage {
         signed.proposal.proof_of_lock.is_none() && blocks.contains(&signed.proposal.block)
     }
 
-    fn proposed_block(&self) -> Option<BlockHash> {
+    fn proposed(&self) -> Option<(Round, BlockHash)> {
         match &*self.packet {
-            Packet::Message(Message::Proposal(signed, _)) => Some(signed.proposal.block),
+            Packet::Message(Message::Proposal(signed, _)) => {
+                Some((signed.proposal.round, signed.proposal.block))
+            }
             _ => None,
         }
+    }
+
+    fn set_subject(&self) -> Option<SetSubject> {
+        let Packet::Message(message) = &*self.packet else {
+            return None;
+        };
+        let round = message.votes().first()?.vote.round;
+        match message {
+            Message::Polka(_) => Some(SetSubject::Polka(round)),
+            Message::RoundEnded(votes) => Some(SetSubject::RoundEnded(round, votes.common_block())),
+            Message::RoundSkipped(_) => Some(SetSubject::RoundSkipped(round)),
+            Message::Vote(_) | Message::Proposal(..) => None,
+        }
+    }
+
+    /// `voters` are the sorted validators of the summary's height.
+    pub fn is_in(&self, summary: &HeldSummary, voters: &[Address]) -> bool {
+        let has_vote = |vote: &Vote| {
+            let index = voters.binary_search(&vote.validator).ok()?;
+            let bits = summary.votes.get(&(vote.round, vote.kind, vote.block))?;
+            Some(bits.get(index / 8)? & (1 << (index % 8)) != 0)
+        };
+        self.vote().and_then(has_vote) == Some(true)
+            || self
+                .proposed()
+                .is_some_and(|one| summary.proposals.contains(&one))
+            || self
+                .set_subject()
+                .is_some_and(|one| summary.sets.contains(&one))
     }
 }
 
@@ -72,18 +103,25 @@ pub(super) struct HeldHeight {
 }
 
 impl HeldHeight {
-    pub fn add(&mut self, new: &HeldMessage) {
+    /// Returns whether the message is new. Two sets that prove the same count as one.
+    pub fn add(&mut self, new: &HeldMessage) -> bool {
         let (kept, max) = match (new.signer, new.vote()) {
             (None, _) => (&mut self.sets, SETS_MAX),
             (Some(_), None) => (&mut self.proposals, PROPOSALS_MAX),
             (Some(_), Some(_)) => (&mut self.votes, VOTES_MAX),
         };
-        if !kept.iter().any(|held| held.packet == new.packet) {
-            kept.push_back(new.clone());
-            if kept.len() > max {
-                kept.pop_front();
-            }
+        let is_same = |held: &HeldMessage| match new.signer {
+            Some(_) => held.signer == new.signer && held.packet == new.packet,
+            None => held.set_subject() == new.set_subject(),
+        };
+        if kept.iter().any(is_same) {
+            return false;
         }
+        kept.push_back(new.clone());
+        if kept.len() > max {
+            kept.pop_front();
+        }
+        true
     }
 
     /// Sets come first: they bring a node to the round in which the rest counts.
@@ -91,17 +129,36 @@ impl HeldHeight {
         self.sets.iter().chain(&self.proposals).chain(&self.votes)
     }
 
-    pub fn proposed_blocks(&self) -> Vec<BlockHash> {
-        let proposals = self.proposals.iter();
-        proposals.filter_map(HeldMessage::proposed_block).collect()
+    /// `voters` are the sorted validators of the height.
+    pub fn summary(&self, height: Height, voters: &[Address]) -> HeldSummary {
+        let mut votes = BTreeMap::new();
+        for vote in self.votes.iter().filter_map(HeldMessage::vote) {
+            if let Ok(index) = voters.binary_search(&vote.validator) {
+                let bits = votes.entry((vote.round, vote.kind, vote.block));
+                bits.or_insert_with(|| vec![0; voters.len().div_ceil(8)])[index / 8] |=
+                    1 << (index % 8);
+            }
+        }
+        HeldSummary {
+            height,
+            proposals: self
+                .proposals
+                .iter()
+                .filter_map(HeldMessage::proposed)
+                .collect(),
+            votes: votes.into_iter().rev().take(BITMAPS_MAX).collect(),
+            sets: self
+                .sets
+                .iter()
+                .filter_map(HeldMessage::set_subject)
+                .collect(),
+        }
     }
 
     /// The proposal that a certificate has decided.
     pub fn decided_proposal(&self, certificate: &Certificate) -> Option<HeldMessage> {
-        let is_decided = |held: &&HeldMessage| {
-            matches!(&*held.packet, Packet::Message(Message::Proposal(signed, _))
-                if (signed.proposal.block, signed.proposal.round) == (certificate.block, certificate.round))
-        };
+        let is_decided =
+            |held: &&HeldMessage| held.proposed() == Some((certificate.round, certificate.block));
         self.proposals.iter().find(is_decided).cloned()
     }
 

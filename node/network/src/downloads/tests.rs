@@ -1,0 +1,90 @@
+//! When data is requested, and which answers reach the replica.
+
+use super::*;
+use ledger::{
+    block::Block,
+    hash::{ChainId, TxId},
+    test_chain::{certify, header, keys},
+};
+
+const PEER: PublicKey = PublicKey([1; 32]);
+
+fn downloads() -> Downloads {
+    let mut downloads = Downloads::new(&PublicKey([0; 32]));
+    downloads.fetcher.set_connected([PEER].into());
+    downloads
+}
+
+fn want_blocks(downloads: &mut Downloads) {
+    let missing = MissingBlocks {
+        from: Height(1),
+        holders: vec![PEER],
+        is_far_behind: false,
+    };
+    downloads.want_blocks(missing, Duration::ZERO);
+}
+
+#[test]
+fn transactions_that_are_on_their_way_are_requested_neither_alone_nor_in_their_block() {
+    for (is_gossip_delayed, has_quorum_support, wait) in [
+        (false, false, ENVELOPES_WAIT_MAX),
+        (true, false, BACKLOG_WAIT),
+        (true, true, BACKLOG_WAIT_AFTER_QUORUM),
+    ] {
+        let mut downloads = downloads();
+        let missing = MissingData {
+            block: BlockHash([9; 32]),
+            part: MissingPart::Bodies(vec![TxId([7; 32])]),
+            holders: vec![PEER],
+            has_quorum_support,
+            is_gossip_delayed,
+        };
+        downloads.want_proposed(vec![missing], Duration::ZERO, &mut Vec::new());
+        want_blocks(&mut downloads);
+        assert_eq!(downloads.fetcher.next_tick(), Some(wait));
+    }
+}
+
+#[test]
+fn only_the_requested_blocks_reach_the_replica() {
+    let keys = keys(1, 1);
+    let block = |height| {
+        let header = header(ChainId([1; 32]), height, &keys);
+        let certificate = certify(&header, &keys);
+        (
+            Block {
+                header,
+                transactions: Vec::new(),
+                parent_certificate: None,
+            }
+            .into(),
+            certificate,
+        )
+    };
+    for (request, heights, expected) in [(1, 1..60, 8), (1, 2..9, 0), (2, 1..9, 0)] {
+        let mut downloads = downloads();
+        want_blocks(&mut downloads);
+        downloads.poll(Duration::ZERO, &mut Vec::new());
+        let answer = Fetched::Blocks(heights.map(block).collect());
+        let count = match downloads.receive(RequestId(request), answer, Duration::ZERO) {
+            Some(Input::Blocks { blocks, .. }) => blocks.len(),
+            _ => 0,
+        };
+        assert_eq!(count, expected);
+    }
+}
+
+#[test]
+fn a_peer_withholds_blocks_only_while_nothing_arrives() {
+    let mut downloads = downloads();
+    want_blocks(&mut downloads);
+    downloads.poll(Duration::ZERO, &mut Vec::new());
+    downloads
+        .fetcher
+        .record_progress(RequestId(1), 1, Duration::ZERO);
+    assert_eq!(downloads.peers_withholding_blocks(Duration::ZERO), []);
+    assert_eq!(
+        downloads.peers_withholding_blocks(DOWNLOAD_PAUSE_MAX),
+        [PEER]
+    );
+}

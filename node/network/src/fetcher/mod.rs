@@ -1,0 +1,395 @@
+//! Chooses which peer to ask for missing data, and when to ask another one.
+//!
+//! A caller gives it a key, a [policy](FetchPolicy) and the peers that are likely to hold the data,
+//! and later a verdict on each answer. What one fetch learns about a peer helps all others.
+//!
+//! - Holders are asked first. Among them, the peer that has helped last comes first, then
+//!   validators, and last the peers that have failed recently or have lied.
+//! - One peer is asked at a time, because a slow link has no room for two copies. Unknown peers are
+//!   asked several at once, because keys cost nothing and most of them may be silent.
+//! - An answer that arrives at a minimum rate postpones the next request. A slower answer is still
+//!   accepted.
+//! - A peer that could not help is asked again only after a pause, which doubles each time.
+
+mod policy;
+mod reputation;
+#[cfg(test)]
+mod tests;
+
+pub use policy::FetchPolicy;
+pub use reputation::FetchVerdict;
+
+use ledger::{keys::PublicKey, validators::ValidatorSet};
+use policy::SILENCE_MAX;
+use reputation::{Reputations, doubled};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+/// The time that each byte of an answer earns: 25 kB/s. An answer can save up only a little.
+const TIME_PER_BYTE: Duration = Duration::from_micros(40);
+const SAVED_TIME_MAX: Duration = Duration::from_secs(2);
+/// A request that is overdue counts against its peer from this age on.
+const FAILS_AFTER: Duration = Duration::from_millis(700);
+/// An answer without a verdict after this time was dropped by an overloaded replica.
+const VERIFYING_MAX: Duration = Duration::from_secs(30);
+const RETRY_FIRST: Duration = Duration::from_millis(250);
+const RETRY_MAX: Duration = Duration::from_secs(2);
+const UNKNOWN_PEERS_AT_ONCE: usize = 4;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct RequestId(pub u64);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FetchAction<K> {
+    Request(RequestId, PublicKey, K),
+    Cancel(RequestId),
+    GiveUp(K),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct OpenRequest<K> {
+    pub key: K,
+    pub peer: PublicKey,
+    pub sent_at: Duration,
+    /// When a part of the answer last arrived.
+    pub progress_at: Option<Duration>,
+    arrived_at: Option<Duration>,
+    expires_at: Duration,
+    has_failed: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Attempts {
+    count: u32,
+    retry_at: Duration,
+}
+
+#[derive(Debug)]
+struct Fetch {
+    policy: FetchPolicy,
+    holders: Vec<PublicKey>,
+    attempts: BTreeMap<PublicKey, Attempts>,
+    /// How often another peer was asked, when that was, and when the next one is.
+    turns: u32,
+    turn_began: Duration,
+    due: Duration,
+}
+
+#[derive(Debug)]
+pub struct Fetcher<K> {
+    /// Breaks ties, so that not all nodes ask the same peer.
+    salt: u8,
+    connected: BTreeSet<PublicKey>,
+    validators: BTreeSet<PublicKey>,
+    reputations: Reputations,
+    fetches: BTreeMap<K, Fetch>,
+    requests: BTreeMap<RequestId, OpenRequest<K>>,
+    last_request: u64,
+    actions: Vec<FetchAction<K>>,
+}
+
+impl<K: Copy + Ord> Fetcher<K> {
+    pub fn new(own: &PublicKey) -> Self {
+        Self {
+            salt: own.0[0],
+            connected: BTreeSet::new(),
+            validators: BTreeSet::new(),
+            reputations: Reputations::default(),
+            fetches: BTreeMap::new(),
+            requests: BTreeMap::new(),
+            last_request: 0,
+            actions: Vec::new(),
+        }
+    }
+
+    pub fn set_connected(&mut self, connected: BTreeSet<PublicKey>) {
+        for fetch in self.fetches.values_mut() {
+            fetch.attempts.retain(|peer, _| connected.contains(peer));
+        }
+        self.connected = connected;
+    }
+
+    pub fn set_validators(&mut self, set: &ValidatorSet) {
+        self.validators = set.iter().map(|one| one.public_key).collect();
+    }
+
+    pub fn is_validator(&self, peer: &PublicKey) -> bool {
+        self.validators.contains(peer)
+    }
+
+    pub fn is_best(&self, peer: &PublicKey) -> bool {
+        self.reputations.best == Some(*peer)
+    }
+
+    pub fn has_lied(&self, peer: &PublicKey) -> bool {
+        self.reputations.get(peer).has_lied
+    }
+
+    pub const fn requests(&self) -> &BTreeMap<RequestId, OpenRequest<K>> {
+        &self.requests
+    }
+
+    /// Begins a fetch, or replaces its holders.
+    pub fn want(&mut self, key: K, policy: FetchPolicy, holders: Vec<PublicKey>, now: Duration) {
+        let fetch = self.fetches.entry(key).or_insert(Fetch {
+            policy,
+            holders: Vec::new(),
+            attempts: BTreeMap::new(),
+            turns: 0,
+            turn_began: now,
+            due: now,
+        });
+        if policy.persists {
+            // A peer that lacked the data may have it now.
+            let is_new_holder = |peer: &_| holders.contains(peer) && !fetch.holders.contains(peer);
+            fetch.attempts.retain(|peer, _| !is_new_holder(peer));
+        }
+        fetch.policy = policy;
+        fetch.holders = holders;
+    }
+
+    /// Sets the time of the first request, unless it was sent already.
+    pub fn start_at(&mut self, key: K, at: Duration) {
+        if let Some(fetch) = self.fetches.get_mut(&key).filter(|one| one.turns == 0) {
+            fetch.due = at;
+        }
+    }
+
+    /// Whether a fetch waits for its start, or an answer is arriving at the minimum rate.
+    pub fn is_under_way(&self, key: K, now: Duration) -> bool {
+        self.fetches.get(&key).is_some_and(|fetch| {
+            let has_earned_time = fetch.due > fetch.turn_began + fetch.policy.patience_max;
+            fetch.due > now && (fetch.turns == 0 || has_earned_time)
+        })
+    }
+
+    pub fn cancel(&mut self, key: K) {
+        self.fetches.remove(&key);
+        for id in self.requests_for(key) {
+            self.requests.remove(&id);
+            self.actions.push(FetchAction::Cancel(id));
+        }
+    }
+
+    pub fn record_progress(&mut self, id: RequestId, bytes: u64, now: Duration) {
+        let Some(request) = self.requests.get_mut(&id) else {
+            return;
+        };
+        request.progress_at = Some(now);
+        request.expires_at = now + SILENCE_MAX;
+        let OpenRequest { key, peer, .. } = *request;
+        let Some(fetch) = self.fetches.get_mut(&key) else {
+            return;
+        };
+        // An unknown peer that sends slowly must not keep this node from asking a validator.
+        let is_untried_validator = |holder| {
+            self.validators.contains(holder)
+                && self.connected.contains(holder)
+                && !fetch.attempts.contains_key(holder)
+        };
+        let yields =
+            !self.validators.contains(&peer) && fetch.holders.iter().any(is_untried_validator);
+        if yields && !fetch.policy.spreads_load {
+            return;
+        }
+        let earned = TIME_PER_BYTE * u32::try_from(bytes).unwrap_or(u32::MAX);
+        let saved_max = SAVED_TIME_MAX.max(fetch.policy.patience);
+        let turn_ends = fetch.turn_began + fetch.policy.turn_max;
+        fetch.due = (fetch.due + earned).min(now + saved_max).min(turn_ends);
+    }
+
+    /// The time that this node takes to verify an answer is not the peer's fault.
+    pub fn record_arrival(&mut self, id: RequestId, now: Duration) {
+        if let Some(request) = self.requests.get_mut(&id) {
+            request.arrived_at = Some(now);
+            request.expires_at = now + VERIFYING_MAX;
+        }
+    }
+
+    pub fn judge(&mut self, peer: PublicKey, verdict: FetchVerdict, now: Duration) {
+        self.reputations.record(peer, verdict, now);
+    }
+
+    /// Ends a request.
+    pub fn finish(&mut self, id: RequestId, verdict: FetchVerdict, now: Duration) {
+        let Some(OpenRequest {
+            key,
+            peer,
+            has_failed,
+            arrived_at,
+            ..
+        }) = self.requests.remove(&id)
+        else {
+            return;
+        };
+        if !(has_failed && verdict == FetchVerdict::Failed) {
+            self.judge(peer, verdict, now);
+        }
+        let is_last = self.requests_for(key).is_empty();
+        let Some(fetch) = self.fetches.get_mut(&key) else {
+            return;
+        };
+        match verdict {
+            FetchVerdict::Complete => self.cancel(key),
+            FetchVerdict::Partial => {
+                fetch.due += now - arrived_at.unwrap_or(now);
+                self.request(key, peer, now);
+            }
+            _ => {
+                let attempts = fetch.attempts.entry(peer).or_default();
+                attempts.retry_at = now + doubled(RETRY_FIRST, attempts.count, RETRY_MAX);
+                attempts.count = attempts.count.saturating_add(1);
+                let is_guess = fetch.policy.persists && !fetch.holders.contains(&peer);
+                if is_last && !is_guess && verdict != FetchVerdict::Unchecked {
+                    fetch.due = now;
+                }
+                if !fetch.policy.persists {
+                    fetch.holders.retain(|holder| *holder != peer);
+                }
+            }
+        }
+    }
+
+    /// Does what is due. Call this after each other method.
+    pub fn poll(&mut self, now: Duration) -> Vec<FetchAction<K>> {
+        let expired = self
+            .requests
+            .iter()
+            .filter(|(_, one)| one.expires_at <= now);
+        for id in Vec::from_iter(expired.map(|(id, _)| *id)) {
+            self.abort(id, now);
+        }
+        let due = self.turns().filter(|(_, due)| *due <= now);
+        for (key, _) in Vec::from_iter(due) {
+            self.begin_turn(key, now);
+        }
+        std::mem::take(&mut self.actions)
+    }
+
+    pub fn next_tick(&self) -> Option<Duration> {
+        let expiries = self.requests.values().map(|request| request.expires_at);
+        self.turns().map(|(_, due)| due).chain(expiries).min()
+    }
+
+    /// When each fetch asks another peer. It waits while an answer that came in time is verified.
+    fn turns(&self) -> impl Iterator<Item = (K, Duration)> {
+        let turns = self.fetches.iter().map(|(key, fetch)| (*key, fetch.due));
+        turns.filter(|(key, due)| {
+            let mut requests = self.requests.values().filter(|one| one.key == *key);
+            !requests.any(|one| one.arrived_at.is_some_and(|at| at <= *due))
+        })
+    }
+
+    fn abort(&mut self, id: RequestId, now: Duration) {
+        self.actions.push(FetchAction::Cancel(id));
+        self.finish(id, FetchVerdict::Failed, now);
+    }
+
+    fn begin_turn(&mut self, key: K, now: Duration) {
+        let policy = self.fetches[&key].policy;
+        for request in self.requests.values_mut().filter(|one| one.key == key) {
+            if !request.has_failed && now >= request.sent_at + FAILS_AFTER {
+                request.has_failed = true;
+                self.reputations
+                    .record(request.peer, FetchVerdict::Failed, now);
+            }
+        }
+        let open = self.requests_for(key);
+        if open.len() >= policy.requests_max {
+            // The older requests are closer to their end, however slow the links are.
+            self.abort(open[open.len() - 1], now);
+        }
+        let candidates = self.candidates(key, now);
+        let is_known = |peer: &PublicKey| self.is_validator(peer) || self.is_best(peer);
+        let count = if candidates.first().is_some_and(is_known) {
+            1
+        } else {
+            UNKNOWN_PEERS_AT_ONCE
+        };
+        let room = policy.requests_max - self.requests_for(key).len();
+        for peer in candidates.into_iter().take(count.min(room)) {
+            self.request(key, peer, now);
+        }
+        if !policy.persists && self.requests_for(key).is_empty() {
+            self.fetches.remove(&key);
+            self.actions.push(FetchAction::GiveUp(key));
+        } else if let Some(fetch) = self.fetches.get_mut(&key) {
+            fetch.turn_began = now;
+            fetch.due = now + doubled(policy.patience, fetch.turns, policy.patience_max);
+            fetch.turns = fetch.turns.saturating_add(1);
+        }
+    }
+
+    /// The peers that may be asked now, the most promising first.
+    fn candidates(&self, key: K, now: Duration) -> Vec<PublicKey> {
+        let fetch = &self.fetches[&key];
+        let mut ranked = Vec::new();
+        for peer in &self.connected {
+            let position = fetch.holders.iter().position(|holder| holder == peer);
+            let attempts = fetch.attempts.get(peer).copied().unwrap_or_default();
+            let known = self.reputations.get(peer);
+            let is_resting = known.rests_until > now;
+            if position.is_none() && !fetch.policy.persists
+                || fetch.policy.spreads_load && (is_resting || known.has_lied)
+                || attempts.retry_at > now
+                || self
+                    .requests
+                    .values()
+                    .any(|one| one.key == key && one.peer == *peer)
+            {
+                continue;
+            }
+            let doubts = (
+                known.has_lied,
+                position.is_none(),
+                attempts.count,
+                is_resting,
+            );
+            let turn = fetch.policy.spreads_load.then_some(known.last_request);
+            let standing = (
+                !self.is_best(peer),
+                !self.is_validator(peer),
+                known.failures,
+            );
+            ranked.push((
+                doubts,
+                turn,
+                standing,
+                position,
+                peer.0[0] ^ self.salt,
+                *peer,
+            ));
+        }
+        ranked.sort();
+        ranked.into_iter().map(|(.., peer)| peer).collect()
+    }
+
+    fn request(&mut self, key: K, peer: PublicKey, now: Duration) {
+        let Some(fetch) = self.fetches.get_mut(&key) else {
+            return;
+        };
+        let attempts = fetch.attempts.entry(peer).or_default();
+        self.last_request += 1;
+        self.reputations.entry(peer).last_request = self.last_request;
+        let id = RequestId(self.last_request);
+        let request = OpenRequest {
+            key,
+            peer,
+            sent_at: now,
+            progress_at: None,
+            arrived_at: None,
+            expires_at: now + doubled(fetch.policy.silence, attempts.count, SILENCE_MAX),
+            has_failed: false,
+        };
+        self.requests.insert(id, request);
+        self.actions.push(FetchAction::Request(id, peer, key));
+    }
+
+    /// From the oldest to the newest.
+    fn requests_for(&self, key: K) -> Vec<RequestId> {
+        let requests = self.requests.iter().filter(|(_, one)| one.key == key);
+        requests.map(|(id, _)| *id).collect()
+    }
+}

@@ -1,0 +1,155 @@
+//! What travels on a direct stream: packets, and the greeting that says what a node needs.
+
+use ledger::{
+    certificate::VoteKind,
+    codec::{self, CodecError},
+    hash::{Address, BlockHash},
+    units::{Height, Round, TimestampMs},
+    validators::VALIDATORS_MAX,
+};
+use replica::message::{GossipNotice, MESSAGE_BYTES_MAX, Message, NOTICE_IDS_MAX};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The version of the peer protocol that adds [`Packet::Notice`], and envelopes on direct streams.
+pub const PACING_VERSION: u32 = 9;
+/// The version that adds [`Packet::Holds`] and [`Packet::Heartbeat`].
+pub const HEARTBEAT_VERSION: u32 = 10;
+
+/// Sets of votes that a router holds for one height.
+pub const SETS_MAX: usize = 32;
+/// The most bitmaps in a summary. They are those of the newest rounds.
+pub const BITMAPS_MAX: usize = 128;
+const ABSENCE_BYTES_MAX: usize = 15 << 10;
+/// Proposals that a router holds for one height. Each may have 2 MiB.
+pub const PROPOSALS_MAX: usize = 4;
+/// Two sets of validators count at a time.
+const SIGNERS_MAX: usize = 2 * VALIDATORS_MAX;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Packet {
+    Message(Message),
+    /// The sender is stuck at a height, and asks for all that the receiver has of it. Only for
+    /// peers that do not know [`Self::Holds`].
+    Stuck {
+        height: Height,
+        /// The blocks whose proposals it has.
+        blocks: Vec<BlockHash>,
+    },
+    Notice(GossipNotice),
+    /// The sender's height makes no progress, and it asks for the messages that this leaves out.
+    Holds(HeldSummary),
+    Heartbeat(Heartbeat),
+}
+
+/// The messages of one height that a node has.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HeldSummary {
+    pub height: Height,
+    pub proposals: BTreeSet<(Round, BlockHash)>,
+    /// Bit `i` stands for the vote of the height's `i`-th validator, in the order of addresses.
+    pub votes: BTreeMap<VoteSubject, Vec<u8>>,
+    pub sets: BTreeSet<SetSubject>,
+}
+
+pub type VoteSubject = (Round, VoteKind, Option<BlockHash>);
+
+/// What a set of votes proves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum SetSubject {
+    Polka(Round),
+    RoundEnded(Round, Option<BlockHash>),
+    RoundSkipped(Round),
+}
+
+impl HeldSummary {
+    fn is_bounded(&self) -> bool {
+        self.proposals.len() <= PROPOSALS_MAX
+            && self.sets.len() <= SETS_MAX
+            && self.votes.len() <= BITMAPS_MAX
+            && self
+                .votes
+                .values()
+                .all(|bits| bits.len() <= VALIDATORS_MAX.div_ceil(8))
+    }
+}
+
+/// What a node tells each peer every few seconds. Nothing in it is verified.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Heartbeat {
+    pub height: Height,
+    pub earliest_block: Height,
+    pub clock: TimestampMs,
+    /// A fingerprint of the sender's newest evidence of double signing, or 0.
+    pub evidence: u64,
+    /// Whether the sender relies on validators to tell it who is absent.
+    pub wants_absence: bool,
+    /// The sender's encoded report of absent validators, if it has one and the receiver wants it.
+    pub absence: Option<Vec<u8>>,
+}
+
+impl Packet {
+    /// The label in metrics.
+    pub const fn kind(&self) -> &'static str {
+        match self {
+            Self::Message(Message::Vote(_)) => "vote",
+            Self::Message(Message::Proposal(..)) => "proposal",
+            Self::Message(_) => "vote_set",
+            Self::Stuck { .. } | Self::Holds(_) => "summary",
+            Self::Notice(_) => "notice",
+            Self::Heartbeat(_) => "heartbeat",
+        }
+    }
+
+    /// Decodes a packet from a peer.
+    ///
+    /// # Errors
+    /// [`CodecError`] if it is malformed, or a list in it is too long.
+    pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
+        let packet = codec::decode(bytes, MESSAGE_BYTES_MAX)?;
+        match &packet {
+            Self::Message(message) => message.check_bounds()?,
+            Self::Stuck { blocks, .. } if blocks.len() > PROPOSALS_MAX => return Err(too_long()),
+            Self::Notice(notice) if notice.ids().len() > NOTICE_IDS_MAX => return Err(too_long()),
+            Self::Holds(summary) if !summary.is_bounded() => return Err(too_long()),
+            Self::Heartbeat(Heartbeat {
+                absence: Some(report),
+                ..
+            }) if report.len() > ABSENCE_BYTES_MAX => {
+                return Err(too_long());
+            }
+            Self::Stuck { .. } | Self::Notice(_) | Self::Holds(_) | Self::Heartbeat(_) => {}
+        }
+        Ok(packet)
+    }
+}
+
+/// What a node wants from one peer. It holds until the node says something else.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Needs {
+    /// The validators whose messages it wants, each with the number of relays that are behind it.
+    pub signers: BTreeMap<Address, u8>,
+    /// Whether it wants each decided block with its certificate.
+    pub blocks: bool,
+    /// The validators that it is not connected to. Their transactions must be forwarded.
+    pub unreached: BTreeSet<Address>,
+}
+
+impl Needs {
+    /// Decodes the greeting of a peer.
+    ///
+    /// # Errors
+    /// [`CodecError`] if it is malformed, or a list in it is too long.
+    pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
+        let needs: Self = codec::decode(bytes, bytes.len())?;
+        if needs.signers.len().max(needs.unreached.len()) <= SIGNERS_MAX {
+            Ok(needs)
+        } else {
+            Err(too_long())
+        }
+    }
+}
+
+fn too_long() -> CodecError {
+    CodecError::Malformed("a list is too long".into())
+}

@@ -1,0 +1,156 @@
+//! Gets a node the messages that it has missed.
+//!
+//! A validator whose height makes no progress sends a summary of what it holds to two peers, in
+//! turn. They answer with the rest, or with the decided block. It does not ask while new messages
+//! keep arriving, and asks less often each time. So a slow round causes little more work.
+
+use super::{
+    Decision, Router,
+    held::{HeldHeight, HeldMessage},
+};
+use crate::packet::Packet;
+use ledger::{hash::Address, keys::PublicKey};
+use std::{sync::Arc, time::Duration};
+
+/// A height is stuck this long after its last new message: less than the timeouts of a round.
+pub(super) const STUCK_AFTER: Duration = Duration::from_millis(250);
+/// The longest time between two requests, also if faulty validators trickle new votes.
+pub(super) const STUCK_PAUSE_MAX: Duration = Duration::from_secs(2);
+const ASKED_WHEN_STUCK: usize = 2;
+/// After this many requests without an own vote, the chosen relays may be faulty. All peers are
+/// then asked to relay for a while, and after that other relays are chosen.
+const ASK_ALL_AFTER: u32 = 4;
+const ASK_ALL_FOR: Duration = Duration::from_secs(30);
+/// A peer gets messages again at most this often, and fewer at once than may wait there.
+pub(super) const REPEAT_PAUSE: Duration = Duration::from_millis(200);
+const REPEATED_VOTES_MAX: usize = 448;
+
+#[derive(Debug, Default)]
+pub(super) struct StuckTimer {
+    pub due: Option<Duration>,
+    latest: Duration,
+    /// The requests since this node's last message.
+    requests: u32,
+}
+
+impl StuckTimer {
+    pub fn start(&mut self, now: Duration) {
+        if self.due.is_none() {
+            self.restart(now);
+        }
+    }
+
+    fn restart(&mut self, now: Duration) {
+        self.latest = now + STUCK_PAUSE_MAX;
+        self.record_progress(false, now);
+    }
+
+    pub fn record_progress(&mut self, is_own: bool, now: Duration) {
+        if is_own {
+            self.requests = 0;
+        }
+        let pause = STUCK_AFTER * 2_u32.saturating_pow(self.requests);
+        self.due = Some(self.latest.min(now + pause));
+    }
+}
+
+impl Router {
+    pub(super) fn ask_for_help(&mut self, now: Duration) {
+        self.stuck.requests = self.stuck.requests.saturating_add(1);
+        self.stuck.restart(now);
+        self.turn = self.turn.wrapping_add(1);
+        if self.stuck.requests >= ASK_ALL_AFTER && self.asks_all_until.is_none() {
+            self.asks_all_until = Some(now + ASK_ALL_FOR);
+            self.relay_turn = self.relay_turn.wrapping_add(1);
+            self.has_due_greetings = true;
+        }
+        let Some(height) = self.height else {
+            return;
+        };
+        let summary = self
+            .held
+            .entry(height)
+            .or_default()
+            .summary(height, &self.voters[0]);
+        for address in self
+            .links
+            .choose(&self.validators, ASKED_WHEN_STUCK, self.turn)
+        {
+            let link = &self.links.0[&address].link;
+            let packet = if link.has_heartbeats() {
+                Packet::Holds(summary.clone())
+            } else {
+                let blocks = summary.proposals.iter().map(|(_, block)| *block).collect();
+                Packet::Stuck { height, blocks }
+            };
+            self.routes
+                .push(super::Route::Direct(vec![link.key], vec![Arc::new(packet)]));
+        }
+    }
+
+    /// Answers [`Packet::Holds`] and [`Packet::Stuck`].
+    pub fn help(&mut self, from: &PublicKey, request: &Packet, now: Duration) {
+        let height = match request {
+            Packet::Holds(summary) => summary.height,
+            Packet::Stuck { height, .. } => *height,
+            _ => return,
+        };
+        let address = from.address();
+        let Some(peer) = self.links.0.get_mut(&address) else {
+            return;
+        };
+        let is_served = !peer.served.is_empty() || self.validators.contains(&address);
+        if !is_served || now < peer.repeat_from {
+            return;
+        }
+        peer.repeat_from = now + REPEAT_PAUSE;
+        let decision = self.decision.iter();
+        let decision = decision.filter(|decision| decision.certificate.height == height);
+        let mut messages: Vec<_> = decision.flat_map(Decision::messages).collect();
+        let held = self.held.get(&height).into_iter().flat_map(HeldHeight::all);
+        messages.extend(held.filter(|held| held.signer != Some(address)).cloned());
+        let voters = &self.voters[usize::from(Some(height) > self.height)];
+        messages.retain(|held| match request {
+            Packet::Holds(summary) => !held.is_in(summary, voters),
+            Packet::Stuck { blocks, .. } => !held.first_proposes(blocks),
+            _ => false,
+        });
+        self.send_again(address, messages);
+    }
+
+    /// Sends a peer what it needs of the messages that have come before it asked.
+    pub(super) fn repeat(&mut self, address: Address, now: Duration) {
+        let Some(peer) = self.links.0.get_mut(&address) else {
+            return;
+        };
+        if now < peer.repeat_from {
+            self.due_repeats.insert(address);
+            return;
+        }
+        let lacks_decision = peer.wants_blocks() && !peer.has_decision;
+        peer.has_decision |= lacks_decision;
+        let decision = self.decision.iter().filter(|_| lacks_decision);
+        let mut messages: Vec<_> = decision.flat_map(Decision::messages).collect();
+        // A validator asks one or two peers for the sets, instead of getting them from each.
+        let asks_itself = peer.link.has_heartbeats() && self.validators.contains(&address);
+        let repeated = std::mem::replace(&mut peer.repeated, peer.served.clone());
+        let is_needed = |held: &&HeldMessage| match &held.signer {
+            Some(signer) => peer.served.contains(signer) && !repeated.contains(signer),
+            None => !peer.served.is_empty() && repeated.is_empty() && !asks_itself,
+        };
+        let held = self.held.values().flat_map(HeldHeight::all);
+        messages.extend(held.filter(is_needed).cloned());
+        if !messages.is_empty() {
+            peer.repeat_from = now + REPEAT_PAUSE;
+            self.send_again(address, messages);
+        }
+    }
+
+    /// Leaves out the oldest votes if there are too many.
+    fn send_again(&mut self, address: Address, messages: Vec<HeldMessage>) {
+        let (votes, others): (Vec<_>, Vec<_>) =
+            messages.into_iter().partition(|held| held.vote().is_some());
+        let newest = &votes[votes.len().saturating_sub(REPEATED_VOTES_MAX)..];
+        self.send(others.iter().chain(newest), |to, _| *to == address);
+    }
+}

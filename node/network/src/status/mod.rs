@@ -1,0 +1,218 @@
+//! Sends heartbeats, and chooses the peers whose full status is requested.
+//!
+//! A full status contains a certificate, so its cost grows with the number of validators. Each peer
+//! is asked once when it connects. After that, a node that keeps up with the chain relies on the
+//! small [`Heartbeat`]s, and asks only a peer that claims to be ahead or to have new evidence. A
+//! node that is behind or stalled asks a few peers each second, in turn. Peers of earlier releases
+//! send no heartbeats, and are polled.
+//!
+//! # Trust
+//! A heartbeat proves nothing, and a false one causes at most one request. Validators have a share
+//! of the requests that other peers cannot use up.
+
+#[cfg(test)]
+mod tests;
+
+use crate::{
+    packet::{Heartbeat, Packet},
+    router::{PeerLink, Route},
+};
+use ledger::{keys::PublicKey, units::Height};
+use replica::PeerHead;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+/// The length of a tick.
+pub const STATUS_EVERY: Duration = Duration::from_secs(1);
+/// The ticks between two heartbeats. A report of absences is valid for four seconds.
+const HEARTBEAT_TICKS: u64 = 5;
+const REPORT_TICKS: u64 = 2;
+/// A node is stalled after this many ticks without a block.
+const STALLED_TICKS: u64 = 2;
+/// A peer may be this many blocks ahead of a node that keeps up.
+const LEAD_MAX: u64 = 2;
+/// The most requests of one tick to validators, and as many to other peers.
+const REQUESTS_MAX: usize = 8;
+/// A stalled node requests certificates with about this many signatures in each tick.
+const STALLED_SIGNATURES: usize = 16;
+
+#[derive(Clone, Debug)]
+pub struct OwnStatus {
+    pub heartbeat: Heartbeat,
+    /// Whether this node is catching up.
+    pub is_behind: bool,
+    /// Whether it has no running replica, or must learn from which height it may vote.
+    pub is_starting: bool,
+}
+
+#[derive(Debug, Default)]
+struct StatusPeer {
+    stream: Option<u64>,
+    has_heartbeats: bool,
+    /// `None` until the peer has answered on this connection.
+    head: Option<PeerHead>,
+    asked_at: u64,
+    told_at: Option<u64>,
+    wants_absence: bool,
+    /// The height in its last heartbeat, until it is asked.
+    claimed: Height,
+    /// The fingerprint of its evidence in its last heartbeat, and when it was last asked.
+    evidence: u64,
+    asked_evidence: u64,
+}
+
+#[derive(Debug, Default)]
+pub struct StatusesDue {
+    pub heartbeats: Vec<Route>,
+    pub requests: Vec<PublicKey>,
+}
+
+#[derive(Debug, Default)]
+pub struct StatusExchange {
+    peers: BTreeMap<PublicKey, StatusPeer>,
+    tick: u64,
+    own: Heartbeat,
+    advanced_at: u64,
+}
+
+impl StatusExchange {
+    /// Returns the peers that have just connected.
+    pub fn set_peers(&mut self, links: &[PeerLink]) -> Vec<PublicKey> {
+        let mut before = std::mem::take(&mut self.peers);
+        let mut new = Vec::new();
+        for link in links {
+            let is_same =
+                |known: &StatusPeer| known.stream.is_none() || known.stream == link.stream;
+            let mut peer = before.remove(&link.key).filter(is_same).unwrap_or_else(|| {
+                new.push(link.key);
+                StatusPeer {
+                    asked_at: self.tick,
+                    ..StatusPeer::default()
+                }
+            });
+            peer.stream = link.stream;
+            peer.has_heartbeats = link.has_heartbeats();
+            self.peers.insert(link.key, peer);
+        }
+        new
+    }
+
+    pub fn forget(&mut self, peer: &PublicKey) {
+        if let Some(peer) = self.peers.get_mut(peer) {
+            peer.head = None;
+        }
+    }
+
+    pub fn record_head(&mut self, head: PeerHead) {
+        if let Some(peer) = self.peers.get_mut(&head.peer) {
+            peer.head = Some(head);
+        }
+    }
+
+    pub fn heads(&self) -> impl Iterator<Item = PeerHead> {
+        self.peers.values().filter_map(|peer| peer.head)
+    }
+
+    pub fn receive(&mut self, from: &PublicKey, heartbeat: &Heartbeat) {
+        if let Some(peer) = self.peers.get_mut(from) {
+            if heartbeat.wants_absence && !peer.wants_absence {
+                peer.told_at = None;
+            }
+            peer.wants_absence = heartbeat.wants_absence;
+            peer.claimed = heartbeat.height;
+            peer.evidence = heartbeat.evidence;
+        }
+    }
+
+    pub fn tick(
+        &mut self,
+        own: &OwnStatus,
+        is_validator: impl Fn(&PublicKey) -> bool,
+    ) -> StatusesDue {
+        self.tick += 1;
+        let before = std::mem::replace(&mut self.own, own.heartbeat.clone());
+        if self.own.height != before.height {
+            self.advanced_at = self.tick;
+        }
+        StatusesDue {
+            heartbeats: self.heartbeats(&before),
+            requests: self.requests(own, is_validator),
+        }
+    }
+
+    fn heartbeats(&mut self, before: &Heartbeat) -> Vec<Route> {
+        let own = &self.own;
+        let has_news =
+            own.evidence != before.evidence || own.wants_absence && !before.wants_absence;
+        let mut with_report = Vec::new();
+        let mut without_report = Vec::new();
+        for (key, peer) in self.peers.iter_mut().filter(|(_, one)| one.has_heartbeats) {
+            let (ticks, receivers) = if peer.wants_absence && own.absence.is_some() {
+                (REPORT_TICKS, &mut with_report)
+            } else {
+                (HEARTBEAT_TICKS, &mut without_report)
+            };
+            let has_news = has_news || peer.wants_absence && own.absence != before.absence;
+            if has_news || peer.told_at.is_none_or(|at| self.tick >= at + ticks) {
+                peer.told_at = Some(self.tick);
+                receivers.push(*key);
+            }
+        }
+        let short = Heartbeat {
+            absence: None,
+            ..own.clone()
+        };
+        [(with_report, own.clone()), (without_report, short)]
+            .into_iter()
+            .filter(|(receivers, _)| !receivers.is_empty())
+            .map(|(to, heartbeat)| Route::Direct(to, vec![Arc::new(Packet::Heartbeat(heartbeat))]))
+            .collect()
+    }
+
+    fn requests(
+        &mut self,
+        own: &OwnStatus,
+        is_validator: impl Fn(&PublicKey) -> bool,
+    ) -> Vec<PublicKey> {
+        let is_stalled = self.tick >= self.advanced_at + STALLED_TICKS;
+        let validators = self
+            .peers
+            .keys()
+            .filter(|key| is_validator(key))
+            .count()
+            .max(1);
+        let polled_max = if own.is_behind || own.is_starting {
+            REQUESTS_MAX
+        } else if is_stalled
+            && self
+                .tick
+                .is_multiple_of(validators.div_ceil(STALLED_SIGNATURES) as u64)
+        {
+            STALLED_SIGNATURES.div_ceil(validators)
+        } else {
+            0
+        };
+        let expected_max = self.own.height.after(if is_stalled { 0 } else { LEAD_MAX });
+        let mut peers = Vec::from_iter(&mut self.peers);
+        peers.sort_by_key(|(_, peer)| peer.asked_at);
+        let mut requests = Vec::new();
+        let mut counts = [0; 2];
+        for (key, peer) in peers {
+            let count = &mut counts[usize::from(is_validator(key))];
+            let has_news = peer.claimed > expected_max
+                || peer.evidence != peer.asked_evidence && peer.evidence != self.own.evidence;
+            let is_polled = !peer.has_heartbeats && self.tick >= peer.asked_at + HEARTBEAT_TICKS;
+            let is_due = *count < REQUESTS_MAX && (has_news || is_polled || *count < polled_max);
+            let has_only_report =
+                !peer.has_heartbeats && self.own.wants_absence && is_validator(key);
+            let is_required = peer.head.is_none() || has_only_report;
+            if is_due || is_required {
+                *count += usize::from(!is_required);
+                peer.asked_at = self.tick;
+                peer.asked_evidence = peer.evidence;
+                peer.claimed = Height::GENESIS;
+                requests.push(*key);
+            }
+        }
+        requests
+    }
+}

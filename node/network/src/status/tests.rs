@@ -1,0 +1,75 @@
+//! How many certificates a node requests.
+
+use super::*;
+use ledger::hash::BlockHash;
+
+/// A node with 100 peers that have all answered once.
+fn connected(protocol: u32) -> StatusExchange {
+    let link = |number| PeerLink {
+        key: PublicKey([number; 32]),
+        is_configured: false,
+        is_flooding: false,
+        stream: Some(1),
+        needs: None,
+        protocol: Some(protocol),
+        receives_gossip: true,
+    };
+    let mut exchange = StatusExchange::default();
+    for peer in exchange.set_peers(&Vec::from_iter((0..100).map(link))) {
+        exchange.record_head(PeerHead {
+            peer,
+            height: Height(1),
+            block: BlockHash::default(),
+            proven: true,
+        });
+    }
+    exchange
+}
+
+/// The peers that are asked in a tick at this height. The first 96 are validators.
+fn asked(exchange: &mut StatusExchange, height: u64) -> Vec<u8> {
+    let heartbeat = Heartbeat {
+        height: Height(height),
+        ..Heartbeat::default()
+    };
+    let own = OwnStatus {
+        heartbeat,
+        is_behind: false,
+        is_starting: false,
+    };
+    let due = exchange.tick(&own, |peer| peer.0[0] < 96);
+    due.requests.iter().map(|peer| peer.0[0]).collect()
+}
+
+#[test]
+fn a_node_that_keeps_up_asks_only_a_peer_with_news_and_only_once() {
+    let exchange = &mut connected(10);
+    assert!((1..30).all(|height| asked(exchange, height).is_empty()));
+    for (peer, height, evidence) in [(5, 31, 0), (6, 99, 0), (7, 30, 1)] {
+        let heartbeat = Heartbeat {
+            height: Height(height),
+            evidence,
+            ..Heartbeat::default()
+        };
+        exchange.receive(&PublicKey([peer; 32]), &heartbeat);
+    }
+    assert_eq!(asked(exchange, 30), [6, 7]);
+    assert!(asked(exchange, 31).is_empty());
+}
+
+#[test]
+fn a_stalled_node_asks_a_few_peers_in_turn() {
+    let exchange = &mut connected(10);
+    assert_eq!(
+        Vec::from_iter((0..12).flat_map(|_| asked(exchange, 1))),
+        [0, 96, 1, 97]
+    );
+}
+
+#[test]
+fn peers_of_earlier_releases_are_all_polled() {
+    let exchange = &mut connected(9);
+    let all =
+        std::collections::BTreeSet::from_iter((1..20).flat_map(|height| asked(exchange, height)));
+    assert_eq!(all.len(), 100);
+}

@@ -1,0 +1,42 @@
+//! Which rounds change the timeouts.
+
+use super::*;
+use ledger::hash::Address;
+
+/// Runs a round whose prevotes and precommits take these times. Returns the wait for a proposal.
+fn round(latency: &mut QuorumLatency, has_timed_out: bool, took_ms: [u64; 2]) -> u128 {
+    let height = latency.round.position.0.next();
+    let round = Round(0);
+    if has_timed_out {
+        latency.record_timeout(height, round);
+    }
+    for (kind, took_ms) in KINDS.into_iter().zip(took_ms) {
+        let vote = Vote {
+            kind,
+            height,
+            round,
+            block: None,
+            validator: Address([1; 32]),
+        };
+        latency.record_own_vote(&vote, TimestampMs(0));
+        latency.observe(|_, _| true, TimestampMs(took_ms));
+    }
+    latency.timeouts(Timeouts::default()).propose.as_millis()
+}
+
+#[test]
+fn timeouts_grow_up_to_a_cap_and_shrink_to_the_configured_ones() {
+    let latency = &mut QuorumLatency::default();
+    assert_eq!(round(latency, true, [1_500, 1_600]), 4_500);
+    assert_eq!(round(latency, true, [90_000, 90_000]), 15_000);
+    let later = Vec::from_iter((0..SAMPLES_MAX).map(|_| round(latency, false, [2, 2])));
+    assert_eq!(later[SAMPLES_MAX - 2..], [15_000, 500]);
+}
+
+#[test]
+fn a_dead_proposer_a_partition_and_an_early_proposal_raise_nothing() {
+    let latency = &mut QuorumLatency::default();
+    assert_eq!(round(latency, true, [20, 20]), 500);
+    assert_eq!(round(latency, true, [60_000, 20]), 500);
+    assert_eq!(round(latency, false, [400, 400]), 500);
+}
