@@ -42,7 +42,7 @@ pub fn first_block(
         let polled_at = Instant::now();
         let status = poller.poll()?;
         // A large testnet may need longer than the limit to connect.
-        let peers = status.nodes.iter().filter_map(|node| node.peers).sum();
+        let peers = status.nodes.iter().map(|node| node.peers).sum();
         if peers > most_peers {
             most_peers = peers;
             deadline = Instant::now() + limit;
