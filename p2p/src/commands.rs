@@ -105,6 +105,12 @@ impl SharedState {
         *lock(&self.peers) = peers;
     }
 
+    pub(crate) fn set_rtt(&self, peer: Peer, rtt: std::time::Duration) {
+        if let Some(info) = lock(&self.peers).iter_mut().find(|info| info.peer == peer) {
+            info.rtt = Some(rtt);
+        }
+    }
+
     pub(crate) fn listening(&self) -> Vec<Multiaddr> {
         lock(&self.listening).clone()
     }

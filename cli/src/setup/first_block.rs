@@ -75,9 +75,7 @@ pub fn first_block(
         }
         // Polling many nodes takes the processor from them.
         std::thread::sleep(
-            polled_at
-                .elapsed()
-                .clamp(Duration::from_millis(20), Duration::from_secs(1)),
+            (2 * polled_at.elapsed()).clamp(Duration::from_millis(20), Duration::from_secs(2)),
         );
     }
 }

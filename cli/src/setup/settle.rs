@@ -11,14 +11,14 @@ use client::api::Partition;
 use ledger::units::Height;
 use std::time::{Duration, Instant};
 
-/// The command has done its work, so a node that needs longer only causes a note.
+/// The command has done its work, so this time without progress only causes a note.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(30);
 
 /// Waits until the nodes have the newest block, and those that were just `started` take part in the
 /// chain. It does not wait for what a fault or a missing quorum prevents.
 pub fn settle(out: Output, testnet: &Testnet, started: &[Member]) -> Result<NetworkStatus> {
-    let deadline = Instant::now() + SETTLE_TIMEOUT;
+    let mut deadline = Instant::now() + SETTLE_TIMEOUT;
     let mut poller = Poller::new(testnet)?;
     let mut status = poller.poll()?;
     let configs = started.iter().flat_map(|member| member.dir.config());
@@ -31,7 +31,21 @@ pub fn settle(out: Output, testnet: &Testnet, started: &[Member]) -> Result<Netw
         partition: testnet.partition().unwrap_or_default(),
         expects_blocks: idle_ms.is_some_and(|ms| Duration::from_millis(ms) < SETTLE_TIMEOUT / 3),
     };
+    let mut fewest_late = usize::MAX;
+    let mut most_peers = 0;
+    let mut pause = POLL_INTERVAL;
     while let Some(late) = status.nodes.iter().find(|node| goal.awaits(node, &status)) {
+        let late_count = status
+            .nodes
+            .iter()
+            .filter(|node| goal.awaits(node, &status))
+            .count();
+        let peers: u64 = status.nodes.iter().map(|node| node.peers).sum();
+        if late_count < fewest_late || peers > most_peers {
+            fewest_late = fewest_late.min(late_count);
+            most_peers = peers.max(most_peers);
+            deadline = Instant::now() + SETTLE_TIMEOUT;
+        }
         if Instant::now() >= deadline {
             let name = &late.name;
             out.note(&format!(
@@ -39,8 +53,11 @@ pub fn settle(out: Output, testnet: &Testnet, started: &[Member]) -> Result<Netw
             ));
             break;
         }
-        std::thread::sleep(POLL_INTERVAL);
+        std::thread::sleep(pause);
+        let polled_at = Instant::now();
         status = poller.poll()?;
+        // Polling many nodes takes the processor from them.
+        pause = POLL_INTERVAL.max(polled_at.elapsed());
     }
     Ok(status)
 }

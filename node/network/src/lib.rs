@@ -23,7 +23,7 @@ pub use downloads::BODIES_ASKED_MAX;
 pub use envelope_sender::Transmission;
 pub use fetcher::{FetchVerdict, RequestId};
 pub use io::{Fetched, NetworkEffect, NetworkInput, Wanted};
-pub use packet::{HEARTBEAT_VERSION, Heartbeat, Needs, PACING_VERSION, Packet};
+pub use packet::{HEARTBEAT_VERSION, Heartbeat, HeldSummary, Needs, PACING_VERSION, Packet};
 pub use router::{PeerLink, Route};
 pub use status::{OwnStatus, STATUS_EVERY};
 
@@ -270,9 +270,9 @@ impl NetworkCore {
         self.router.forwards_gossip_of(peer)
     }
 
-    /// Whether some node may get an envelope only if this one forwards it. Its origin has sent it
-    /// to all its peers but a crowd, which fetches what it lacks.
-    pub fn forwards_envelope(&self, from: &PublicKey, origin: &PublicKey, is_direct: bool) -> bool {
+    /// Whether some node may get an envelope or an attestation only if this one forwards it. Its
+    /// origin has sent it to all its peers but a crowd, which fetches what it lacks.
+    pub fn forwards(&self, from: &PublicKey, origin: &PublicKey, is_direct: bool) -> bool {
         if from != origin {
             true
         } else if self.downloads.fetcher.is_validator(origin) {

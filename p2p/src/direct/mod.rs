@@ -91,7 +91,7 @@ struct DirectPeer {
 
 /// The direct streams of all connections. The limit on connections bounds them.
 pub(crate) struct Direct {
-    protocol: StreamProtocol,
+    pub(crate) protocol: StreamProtocol,
     instance: Instance,
     serial: u64,
     /// Connections that another behaviour may still refuse. libp2p decides on one at a time.
@@ -111,6 +111,11 @@ impl Direct {
             peers: HashMap::new(),
             events: VecDeque::new(),
         })
+    }
+
+    pub(crate) fn has_stream(&self, peer: &PeerId) -> bool {
+        let peer = self.peers.get(peer);
+        peer.is_some_and(|peer| peer.connections.iter().any(|c| c.greeted.is_some()))
     }
 
     pub(crate) fn link(&self, peer: &PeerId) -> Option<DirectLink> {

@@ -24,13 +24,17 @@ use std::{
     collections::{BTreeMap, HashSet},
     io,
     net::SocketAddr,
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 /// After this many failed dials, a peer is also dialled at the addresses that others know.
 const MOVED_AFTER_ATTEMPTS: u32 = 2;
-/// The dials that begin in one tick. With more, the handshakes of a large network time out.
-const DIALS_PER_TICK_MAX: usize = 8;
+/// The connections that this node opens at once. With more, the handshakes of a large network time
+/// out. A dial counts only for a while, so that dead hosts do not hold up the others.
+const OPENING_MAX: usize = 4;
+const OPENING_FOR_MAX: Duration = Duration::from_secs(2);
+/// Up to this many addresses are all dialled at once.
+const FEW_TARGETS: usize = 16;
 
 /// An address to stay connected to.
 struct Target {
@@ -41,6 +45,7 @@ struct Target {
     answered: Option<PeerId>,
     /// The index of the `/dnsaddr` that lists it.
     list: Option<usize>,
+    dialled_at: Instant,
     schedule: Schedule,
 }
 
@@ -124,6 +129,7 @@ impl Configured {
             named,
             answered: None,
             list,
+            dialled_at: now,
             schedule: Schedule::new(now),
         };
         self.targets.insert(self.next_number, target);
@@ -186,6 +192,14 @@ impl Task {
         }
         let targets = &mut configured.targets;
         let busy = targets.values().filter(|t| t.schedule.next_try.is_none());
+        let is_recent = |at| now < at + OPENING_FOR_MAX;
+        let opening = busy.clone().filter(|t| is_recent(t.dialled_at)).count()
+            + self.connections.opening(is_recent);
+        let mut room = if targets.len() <= FEW_TARGETS {
+            FEW_TARGETS
+        } else {
+            OPENING_MAX.saturating_sub(opening)
+        };
         dialled.extend(busy.flat_map(Target::peers));
         // Each node begins with the peers after its own id, so two rarely dial each other at once.
         let mut due = Vec::from_iter(targets.iter_mut().filter(|(_, target)| {
@@ -194,9 +208,8 @@ impl Task {
         }));
         let local = Some(self.local);
         due.sort_by_key(|(_, target)| {
-            (target.schedule.next_try, target.named < local, target.named)
+            (target.schedule.attempts, target.named < local, target.named)
         });
-        let mut room = DIALS_PER_TICK_MAX;
         for (&number, target) in due {
             // A peer may be configured with several addresses. A second connection would look as if
             // the peer had lost the first.
@@ -207,6 +220,7 @@ impl Task {
                 continue;
             }
             room -= 1;
+            target.dialled_at = now;
             target.schedule.begin(now);
             dialled.extend(target.peers());
             let address = target.address.clone();

@@ -26,6 +26,10 @@ use std::{
 const IDENTIFY_TIMEOUT: Duration = Duration::from_secs(10);
 /// After this time an identified peer counts as connected, even if it has not subscribed to gossip.
 const SUBSCRIBE_TIMEOUT: Duration = Duration::from_secs(2);
+/// A connection whose direct stream has failed is replaced from this age on.
+const STREAM_TIMEOUT: Duration = Duration::from_secs(20);
+/// With more peers, their links are published once per tick, because each greeting changes them.
+const FEW_PEERS: usize = 16;
 /// A peer of another chain stays connected for this time, so that it can also detect the mismatch, and the operators of
 /// both sides are informed.
 const WRONG_CHAIN_DELAY: Duration = Duration::from_millis(500);
@@ -52,6 +56,8 @@ struct ConnectedPeer {
     software: Option<Software>,
     subscribed: BTreeSet<Channel>,
     announced: bool,
+    /// Whether both sides have direct streams.
+    expects_stream: bool,
     /// Set if the peer is of another chain: when it will be disconnected.
     disconnect_at: Option<Instant>,
     rtt: Option<Duration>,
@@ -71,6 +77,16 @@ impl Connections {
     pub(super) fn dialled(&self) -> usize {
         let is_dialled = |peer: &&ConnectedPeer| peer.connections.iter().any(|c| c.outbound);
         self.0.values().filter(is_dialled).count()
+    }
+
+    /// The peers that this node has dialled recently, and that are not announced yet.
+    pub(super) fn opening(&self, is_recent: impl Fn(Instant) -> bool) -> usize {
+        let new = self
+            .0
+            .values()
+            .filter(|peer| !peer.announced && is_recent(peer.since));
+        new.filter(|peer| peer.connections.iter().any(|c| c.outbound))
+            .count()
     }
 
     /// The addresses that the announced peers listen on.
@@ -138,6 +154,7 @@ impl Task {
                 software: None,
                 subscribed: BTreeSet::new(),
                 announced: false,
+                expects_stream: false,
                 disconnect_at: None,
                 rtt: None,
                 listen_addresses: Vec::new(),
@@ -185,7 +202,7 @@ impl Task {
         self.update_metrics();
     }
 
-    fn update_metrics(&self) {
+    fn update_metrics(&mut self) {
         set(
             &self.shared.counters.connections_open,
             self.connections.open_count(),
@@ -194,14 +211,26 @@ impl Task {
         self.update_links();
     }
 
-    pub(super) fn update_links(&self) {
+    pub(super) fn update_links(&mut self) {
+        self.has_new_links = true;
+        if self.connections.0.len() <= FEW_PEERS {
+            self.publish_links();
+        }
+    }
+
+    pub(super) fn publish_links(&mut self) {
+        if !std::mem::take(&mut self.has_new_links) {
+            return;
+        }
         let streams = self.swarm.behaviour().direct.inner.as_ref();
         let announced = self.connections.0.iter().filter(|(_, c)| c.announced);
         let configured: BTreeSet<PeerId> = self.dialing.configured.peers().collect();
         let links = announced.map(|(id, connected)| {
             let direct = streams.and_then(|streams| streams.link(id));
-            let receives_gossip =
-                direct.is_some() || connected.subscribed.contains(&Channel::Consensus);
+            // Falling back to gossip while streams open would flood a network that is forming.
+            let needs_gossip = connected.software.is_some() && !connected.expects_stream;
+            let receives_gossip = direct.is_some()
+                || needs_gossip && connected.subscribed.contains(&Channel::Consensus);
             Link {
                 receives_gossip,
                 peer: connected.peer,
@@ -225,6 +254,9 @@ impl Task {
         let Some(connected) = self.connections.0.get_mut(&peer_id) else {
             return;
         };
+        let streams = self.swarm.behaviour().direct.inner.as_ref();
+        connected.expects_stream =
+            streams.is_some_and(|own| info.protocols.contains(&own.protocol));
         connected.protocol = protocol;
         connected.software = Some(Software::from_agent(&info.agent_version));
         let from = connected.connections.first().map(|c| c.address.clone());
@@ -318,7 +350,7 @@ impl Task {
             Ok(rtt) => {
                 connection.pings_lost = 0;
                 connected.rtt = Some(*rtt);
-                self.update_peers();
+                self.shared.set_rtt(connected.peer, *rtt);
             }
             Err(ping::Failure::Unsupported) => {}
             Err(_) => {
@@ -339,7 +371,12 @@ impl Task {
             let age = now.saturating_duration_since(connected.since);
             let is_silent =
                 connected.software.is_none() && !connected.announced && age >= IDENTIFY_TIMEOUT;
-            if is_silent || connected.disconnect_at.is_some_and(|at| at <= now) {
+            let streams = self.swarm.behaviour().direct.inner.as_ref();
+            let lacks_stream = connected.expects_stream
+                && age >= STREAM_TIMEOUT
+                && self.shared.admission.admits(id)
+                && streams.is_some_and(|all| !all.has_stream(id));
+            if is_silent || lacks_stream || connected.disconnect_at.is_some_and(|at| at <= now) {
                 unwanted.push(*id);
             } else if connected.software.is_some()
                 && !connected.announced

@@ -60,6 +60,7 @@ struct Task {
     advertised: Vec<Advertised>,
     /// Whether the listen addresses have changed, and are too many to advertise all.
     must_rank_listeners: bool,
+    has_new_links: bool,
     faults: Faults,
     gossip_limiter: GossipLimiter,
     rates: Rates,
@@ -111,6 +112,7 @@ pub(crate) async fn start(
         dialing: Dialing::new(&config, local),
         advertised: config.advertise.iter().map(Advertised::new).collect(),
         must_rank_listeners: false,
+        has_new_links: false,
         faults: Faults::new(config.limits.faults_max, config.limits.block_for),
         gossip_limiter: GossipLimiter::default(),
         rates: Rates::new(&config.limits),
@@ -232,6 +234,7 @@ impl Task {
         self.flow.throttle.remove_ended();
         self.update_flooding();
         self.update_crowd();
+        self.publish_links();
         let closed = self.flow.backlogs.enforce();
         add_bytes(&self.shared.counters.connections_unread, closed);
     }

@@ -116,7 +116,7 @@ impl Simulation {
         } else if core.is_copy_of_direct(&envelope.signature) {
             return Ok(false);
         }
-        let is_forwarded = core.forwards_envelope(&peer, &envelope.id.origin, is_direct);
+        let is_forwarded = core.forwards(&peer, &envelope.id.origin, is_direct);
         let verified = envelope
             .transactions
             .iter()

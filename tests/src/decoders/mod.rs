@@ -36,6 +36,7 @@ use node::{
     config::{Config, parse_key},
     replica::message::{Message, WalRecord},
 };
+use node_network::{Heartbeat, HeldSummary, Packet};
 use p2p::{Multiaddr, Request, Response};
 use programs::program;
 use samples::Samples;
@@ -80,6 +81,7 @@ decoders! {
     certified_header, 20, vec![encode(&SAMPLES.certified)];
     committed_block, 30, SAMPLES.committed_blocks();
     message, 1, SAMPLES.messages().iter().map(encode).collect();
+    packet, 1, packets().iter().map(encode).collect();
     wal_record, 1, SAMPLES.wal_records().iter().map(encode).collect();
     manifest, 40, vec![SAMPLES.manifest.encode()];
     chunk_of_a_manifest, 10, vec![SAMPLES.chunk.clone()];
@@ -193,6 +195,23 @@ fn message(bytes: &[u8]) -> bool {
         assert_canonical(&message, bytes);
         message.height() >= Height::GENESIS
     })
+}
+
+fn packet(bytes: &[u8]) -> bool {
+    Packet::decode(bytes).is_ok()
+}
+
+fn packets() -> [Packet; 2] {
+    let vote = SAMPLES.messages()[0].votes()[0].vote;
+    let summary = HeldSummary {
+        votes: [((vote.round, vote.kind, vote.block), vec![5])].into(),
+        ..HeldSummary::default()
+    };
+    let heartbeat = Heartbeat {
+        absence: Some(vec![1; 40]),
+        ..Heartbeat::default()
+    };
+    [Packet::Holds(summary), Packet::Heartbeat(heartbeat)]
 }
 
 fn wal_record(bytes: &[u8]) -> bool {

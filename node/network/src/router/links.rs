@@ -17,6 +17,8 @@ const STRANGERS_MAX: usize = 8;
 const FEEDERS: usize = 2;
 /// The validators that relay the messages of one that this node is not connected to.
 const RELAYS_ASKED: usize = 2;
+/// With so few peers, asking or greeting all of them costs little.
+pub(super) const FEW_PEERS: usize = 8;
 
 /// A connected peer, as the network reports it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,8 +46,9 @@ impl PeerLink {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Turns {
     pub feeders: usize,
-    /// `None`: all peers are asked to relay.
-    pub relays: Option<usize>,
+    pub relays: usize,
+    /// Whether the chosen relays may be faulty.
+    pub doubts_relays: bool,
 }
 
 #[derive(Debug)]
@@ -209,29 +212,38 @@ impl Links {
         wanted
     }
 
-    /// The validators to ask for the messages of `signer`. `None` if too few are connected to it.
-    /// Other peers are not believed, because their keys cost nothing.
+    /// The peers to ask for the messages of `signer`: two validators that are connected to it.
+    /// Without such validators, the path may lead through any peer. Each validator gets all
+    /// messages for itself, so a few of them still suffice.
     fn relays_of(
         &self,
         signer: &Address,
         validators: &BTreeSet<Address>,
-        turn: usize,
-    ) -> Option<Vec<Address>> {
-        let reaches = |peer: &LinkState| {
+        turns: Turns,
+    ) -> Vec<Address> {
+        let (mut voters, others): (Vec<_>, Vec<_>) = self
+            .0
+            .iter()
+            .partition(|(address, _)| validators.contains(address));
+        // This order hardly changes when peers come and go, so the same relays stay.
+        let salt = signer.0[1] ^ turns.relays.wrapping_mul(157).to_le_bytes()[0];
+        voters.sort_by_key(|(address, _)| address.0[1] ^ salt);
+        let reaching = voters.iter().filter(|(_, peer)| {
             peer.link
                 .needs
                 .as_ref()
                 .is_some_and(|needs| !needs.unreached.contains(signer))
-        };
-        let relays = self
-            .0
-            .iter()
-            .filter(|(address, peer)| reaches(peer) && validators.contains(address));
-        let mut relays = Vec::from_iter(relays.map(|(address, _)| *address));
-        // This order hardly changes when peers come and go, so the same relays stay.
-        let salt = signer.0[1] ^ turn.wrapping_mul(157).to_le_bytes()[0];
-        relays.sort_by_key(|relay| relay.0[1] ^ salt);
-        relays.get(..RELAYS_ASKED).map(<[_]>::to_vec)
+        });
+        let mut relays = Vec::from_iter(reaching.take(RELAYS_ASKED));
+        if relays.len() < RELAYS_ASKED || turns.doubts_relays {
+            let count = if voters.len() <= FEW_PEERS {
+                FEW_PEERS
+            } else {
+                RELAYS_ASKED
+            };
+            relays.extend(voters.iter().take(count).chain(&others));
+        }
+        relays.into_iter().map(|(address, _)| **address).collect()
     }
 
     pub fn has_ungreeted_peer(&self) -> bool {
@@ -253,7 +265,7 @@ impl Links {
         let is_unreached = |signer: &&Address| *signer != own && !self.0.contains_key(signer);
         let unreached: BTreeSet<Address> =
             validators.iter().filter(is_unreached).copied().collect();
-        let relays_of = |signer| self.relays_of(signer, validators, turns.relays?);
+        let relays_of = |signer| self.relays_of(signer, validators, turns);
         let relayed = wanted
             .iter()
             .filter(|(signer, _)| unreached.contains(signer));
@@ -271,7 +283,7 @@ impl Links {
             }
             let of_peer = relayed
                 .iter()
-                .filter(|(.., relays)| relays.as_ref().is_none_or(|all| all.contains(address)));
+                .filter(|(.., relays)| relays.contains(address));
             let mut signers =
                 BTreeMap::from_iter(of_peer.map(|(signer, hops, _)| (*signer, *hops)));
             signers.extend(wanted.get_key_value(address));

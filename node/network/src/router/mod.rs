@@ -9,7 +9,7 @@
 //! another signer, the peer also sends that signer's earlier messages of the current height.
 //!
 //! - A validator asks each other validator for that one's own messages. So each travels once.
-//! - For a validator that it is not connected to, it asks two validators that are, or else all
+//! - For a validator that it is not connected to, it asks two validators that are, or else more
 //!   peers. A peer without a vote asks on in turn. A validator that is down costs nothing.
 //! - A set of votes is large, and most validators have its votes. So each node passes it to a few.
 //! - A node without a vote asks two validators for each decided block with its certificate.
@@ -39,7 +39,7 @@ use ledger::{
     certificate::Certificate, hash::Address, keys::PublicKey, state::entries::ValidatorSets,
     units::Height,
 };
-use links::{LinkState, Links, Turns};
+use links::{FEW_PEERS, LinkState, Links, Turns};
 use repair::StuckTimer;
 use replica::message::{Message, SignedVote, VoteSet};
 use std::{
@@ -54,7 +54,6 @@ const FAN_OUT: usize = 4;
 /// Each peer beyond the first few adds this to the pause between two changes of the greetings.
 /// Otherwise each new connection of a forming network would cause a greeting to every peer.
 const GREETING_PAUSE_PER_PEER: Duration = Duration::from_millis(50);
-const FEW_PEERS: usize = 8;
 /// How often a node without a vote may change the validators that send it blocks.
 const FEEDERS_PAUSE: Duration = Duration::from_secs(1);
 
@@ -109,9 +108,9 @@ pub struct Router {
     stuck: StuckTimer,
     greet_from: Duration,
     has_due_greetings: bool,
-    /// Chooses the relays. All peers are asked to relay until the time, if one is set.
+    /// Chooses the relays. More peers are asked to relay until the time, if one is set.
     relay_turn: usize,
-    asks_all_until: Option<Duration>,
+    doubts_relays_until: Option<Duration>,
     /// Chooses the validators of the next fan-out.
     fan_out_turn: usize,
     /// Chooses the peers to ask for help, or for blocks.
@@ -135,7 +134,7 @@ impl Router {
             greet_from: Duration::ZERO,
             has_due_greetings: false,
             relay_turn: own.0[1].into(),
-            asks_all_until: None,
+            doubts_relays_until: None,
             fan_out_turn: own.0[2].into(),
             // Nodes begin with different peers.
             turn: own.0[0].into(),
@@ -192,7 +191,8 @@ impl Router {
         }
         let turns = Turns {
             feeders: self.turn,
-            relays: self.asks_all_until.is_none().then_some(self.relay_turn),
+            relays: self.relay_turn,
+            doubts_relays: self.doubts_relays_until.is_some(),
         };
         for (peer, needs) in self
             .links
@@ -340,7 +340,10 @@ impl Router {
         if !self.held.is_empty() && self.validators.contains(&self.own) {
             self.stuck.start(now);
         }
-        self.has_due_greetings |= self.asks_all_until.take_if(|until| *until <= now).is_some();
+        self.has_due_greetings |= self
+            .doubts_relays_until
+            .take_if(|until| *until <= now)
+            .is_some();
     }
 
     /// When to call [`Router::tick`].

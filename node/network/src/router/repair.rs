@@ -17,10 +17,10 @@ pub(super) const STUCK_AFTER: Duration = Duration::from_millis(250);
 /// The longest time between two requests, also if faulty validators trickle new votes.
 pub(super) const STUCK_PAUSE_MAX: Duration = Duration::from_secs(2);
 const ASKED_WHEN_STUCK: usize = 2;
-/// After this many requests without an own vote, the chosen relays may be faulty. All peers are
-/// then asked to relay for a while, and after that other relays are chosen.
-const ASK_ALL_AFTER: u32 = 4;
-const ASK_ALL_FOR: Duration = Duration::from_secs(30);
+/// After this many requests without an own vote, the chosen relays may be faulty. Other relays
+/// are then chosen, and for a while more of them.
+const DOUBT_RELAYS_AFTER: u32 = 4;
+const DOUBT_RELAYS_FOR: Duration = Duration::from_secs(30);
 /// A peer gets messages again at most this often, and fewer at once than may wait there.
 pub(super) const REPEAT_PAUSE: Duration = Duration::from_millis(200);
 const REPEATED_VOTES_MAX: usize = 448;
@@ -59,8 +59,8 @@ impl Router {
         self.stuck.requests = self.stuck.requests.saturating_add(1);
         self.stuck.restart(now);
         self.turn = self.turn.wrapping_add(1);
-        if self.stuck.requests >= ASK_ALL_AFTER && self.asks_all_until.is_none() {
-            self.asks_all_until = Some(now + ASK_ALL_FOR);
+        if self.stuck.requests >= DOUBT_RELAYS_AFTER && self.doubts_relays_until.is_none() {
+            self.doubts_relays_until = Some(now + DOUBT_RELAYS_FOR);
             self.relay_turn = self.relay_turn.wrapping_add(1);
             self.has_due_greetings = true;
         }

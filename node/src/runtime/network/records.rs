@@ -25,8 +25,11 @@ use tokio::time::{sleep, timeout};
 
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 const REPEAT_EVERY: Duration = Duration::from_secs(5);
-/// The least time between two checks, however often peers connect.
-const PAUSE: Duration = Duration::from_millis(50);
+/// The least time between two checks, however often peers connect. It grows with the number of
+/// peers, like the cost of a check and the size of an answer.
+const PAUSE_MIN: Duration = Duration::from_millis(50);
+const PAUSE_MAX: Duration = Duration::from_secs(3);
+const FEW_PEERS: usize = 8;
 /// An answer can have megabytes.
 const ASKED_AT_ONCE_MAX: usize = 8;
 
@@ -60,6 +63,7 @@ impl RecordExchange<'_> {
             let mut peers = self.network.peers();
             peers.retain(|info| directory.discovers() && info.protocol >= JOINING_VERSION);
             let mut peers = Vec::from_iter(peers.iter().map(|info| info.peer));
+            let further_peers = u32::try_from(peers.len().saturating_sub(FEW_PEERS)).unwrap_or(0);
             let repeats = repeat_at <= Instant::now();
             if repeats || has_changed {
                 repeat_at = Instant::now() + REPEAT_EVERY;
@@ -87,7 +91,7 @@ impl RecordExchange<'_> {
                     awaited.insert(peer);
                 }
             }
-            sleep(PAUSE).await;
+            sleep(PAUSE_MAX.min(PAUSE_MIN * (1 + further_peers))).await;
             tokio::select! {
                 Some(peer) = asking.next() => drop(awaited.remove(&peer)),
                 _ = timeout(CHECK_EVERY, directory.is_due.notified()) => {}

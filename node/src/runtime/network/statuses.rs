@@ -24,6 +24,9 @@ use std::{
 use tokio::task::JoinHandle;
 
 const HEAD_BYTES_MAX: usize = 64 << 10;
+/// Among more validators, one that starts learns only from the votes who is absent. The reports
+/// would be long and change each second while their network forms.
+const FEW_VALIDATORS: usize = 16;
 
 /// Each peer is asked one question at a time, so that a silent one does not use up the slots of
 /// other requests.
@@ -53,13 +56,16 @@ pub fn own(services: &Services) -> OwnStatus {
         services.replica.why_not_voting(),
         Some(NotVoting::Learning { .. })
     );
+    let waits_for_votes =
+        services.replica.is_voting() && services.chain.next_validators().len() > FEW_VALIDATORS;
     OwnStatus {
         heartbeat: Heartbeat {
             height: chain.tip().height,
             earliest_block: chain.earliest_block(),
             clock: clock::now().unix,
             evidence: fingerprint.map_or(0, u64::from_be_bytes),
-            wants_absence: absence.is_none() || services.vote_inclusion.is_in_doubt(),
+            wants_absence: absence.is_none() && !waits_for_votes
+                || services.vote_inclusion.is_in_doubt(),
             absence,
         },
         is_behind: services.progress().is_some(),

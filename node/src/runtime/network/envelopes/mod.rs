@@ -307,7 +307,7 @@ fn pass_on(
     let is_forwarded = !is_far_behind
         && context
             .driver
-            .read(|core, _| core.forwards_envelope(&from, &origin, gossip.id.is_direct()));
+            .read(|core, _| core.forwards(&from, &origin, gossip.id.is_direct()));
     if is_forwarded && gossip.id.is_direct() {
         context.driver.publish(gossip.data.clone());
     }

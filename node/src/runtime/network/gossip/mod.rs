@@ -160,8 +160,15 @@ fn check_attestation(context: &GossipContext<'_>, alarms: &Alarms, gossip: &Goss
     let Ok(Attestation { claim, .. }) = attestation.verify(&context.id.chain_id) else {
         return context.drop_gossip(gossip, DropReason::Forged);
     };
-    context
-        .network
-        .verdict(gossip.id, gossip.from, Verdict::Accept);
+    let from = context.network.key_of(gossip.from);
+    let verdict = if context
+        .driver
+        .read(|core, _| core.forwards(&from, &node, false))
+    {
+        Verdict::Accept
+    } else {
+        Verdict::Keep
+    };
+    context.network.verdict(gossip.id, gossip.from, verdict);
     chain.record_attestation(node, claim, alarms);
 }
