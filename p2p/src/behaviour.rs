@@ -88,6 +88,9 @@ const REQUEST_STREAMS_MAX: usize = 96;
 /// The ping interval, and the time limit for an answer. Three failures in a row close the connection.
 const PING_INTERVAL: Duration = Duration::from_secs(5);
 const PING_TIMEOUT: Duration = Duration::from_secs(10);
+/// The interval is at least this for each preferred or configured peer. Otherwise a hundred
+/// validators would send more pings than votes.
+const PING_INTERVAL_PER_PEER: Duration = Duration::from_millis(400);
 /// Idle connections are kept, because a small network needs every peer, and pings detect dead ones. (libp2p's default
 /// is 10 s.)
 const IDLE_TIMEOUT: Duration = Duration::from_secs(365 * 24 * 3600);
@@ -146,7 +149,7 @@ pub(crate) struct Behaviour {
     pub(crate) blocked: allow_block_list::Behaviour<BlockedPeers>,
 
     pub(crate) incoming: IncomingLimiter,
-    ping: ping::Behaviour,
+    pub(crate) ping: ping::Behaviour,
     pub(crate) identify: identify::Behaviour,
     pub(crate) direct: OnlyAdmitted<Toggle<Direct>>,
     /// Gossip of consensus messages. It has its own streams and queues, so that votes never wait behind transactions.
@@ -203,9 +206,6 @@ fn behaviour(
     admission: &Admission,
 ) -> Result<Behaviour, String> {
     let (chain, limits) = (&config.chain, &config.limits);
-    let ping = ping::Config::new()
-        .with_interval(PING_INTERVAL)
-        .with_timeout(PING_TIMEOUT);
     // This crate has its own address book. The cache of identify is not limited in the way that is needed.
     let identify = identify::Config::new(protocol_version(chain), keypair.public())
         .with_agent_version(config.software.to_agent())
@@ -244,7 +244,7 @@ fn behaviour(
         limits: connection_limits::Behaviour::new(connection_limits(limits, 0)),
         blocked: allow_block_list::Behaviour::default(),
         incoming: IncomingLimiter::new(incoming_max(limits), handshakes),
-        ping: ping::Behaviour::new(ping),
+        ping: pings(0),
         identify: identify::Behaviour::new(identify),
         direct: OnlyAdmitted::new(direct.transpose()?.into(), admission),
         consensus: OnlyAdmitted::new(gossip(chain, config.receives_gossip, true)?, admission),
@@ -257,6 +257,16 @@ fn behaviour(
 fn incoming_max(limits: &Limits) -> usize {
     let all = limits.connections_max as usize;
     all.saturating_sub(limits.peers_target).max(1)
+}
+
+/// The pings of new connections, for a node with so many preferred and configured peers.
+pub(crate) fn pings(reserved: usize) -> ping::Behaviour {
+    let interval = PING_INTERVAL.max(PING_INTERVAL_PER_PEER * u32::try_from(reserved).unwrap_or(0));
+    ping::Behaviour::new(
+        ping::Config::new()
+            .with_interval(interval)
+            .with_timeout(PING_TIMEOUT),
+    )
 }
 
 /// The `reserved` peers are preferred or configured, and have their connections beyond the limit.

@@ -80,17 +80,17 @@ impl NetworkCore {
     pub fn step(&mut self, input: NetworkInput, now: Duration) -> Vec<NetworkEffect> {
         let mut effects = Vec::new();
         // Polling reads every link, which would make the cost of a height quadratic.
-        let is_for_router = matches!(
+        let leaves_links_alone = matches!(
             input,
             NetworkInput::Packet {
-                packet: Packet::Message(_) | Packet::Holds(_),
+                packet: Packet::Message(_) | Packet::Holds(_) | Packet::Heartbeat(_),
                 ..
             }
         );
         self.handle(input, now, &mut effects);
         let routes = self.router.take_routes();
         effects.extend(routes.into_iter().map(NetworkEffect::Route));
-        if !is_for_router {
+        if !leaves_links_alone {
             self.poll_sender(now, &mut effects);
             self.downloads.poll(now, &mut effects);
         }
@@ -129,7 +129,7 @@ impl NetworkCore {
             }
             NetworkInput::OwnStatus(own) => {
                 self.sender.set_behind(own.is_behind);
-                let due = self.status.tick(&own, |peer| fetcher.is_validator(peer));
+                let due = self.status.tick(&own);
                 effects.extend(due.heartbeats.into_iter().map(NetworkEffect::Route));
                 effects.extend(due.requests.into_iter().map(NetworkEffect::RequestStatus));
             }
@@ -177,7 +177,7 @@ impl NetworkCore {
             } => {
                 self.downloads.want_for_caller(ticket, wanted, holders, now);
             }
-            NetworkInput::Verdict(peer, verdict) => fetcher.judge(peer, verdict, now),
+            NetworkInput::Verdict(peer, verdict) => self.downloads.judge(peer, verdict, now),
             NetworkInput::Progress(id, bytes) => fetcher.record_progress(id, bytes, now),
             NetworkInput::Arrived(id) => fetcher.record_arrival(id, now),
             NetworkInput::Answer(id, answer) => {

@@ -37,7 +37,7 @@ pub enum Packet {
         blocks: Vec<BlockHash>,
     },
     Notice(GossipNotice),
-    /// The sender's height makes no progress, and it asks for the messages that this leaves out.
+    /// The sender's height makes no progress, and it asks for the messages that it lacks.
     Holds(HeldSummary),
     Heartbeat(Heartbeat),
 }

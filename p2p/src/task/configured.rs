@@ -193,8 +193,8 @@ impl Task {
         let targets = &mut configured.targets;
         let busy = targets.values().filter(|t| t.schedule.next_try.is_none());
         let is_recent = |at| now < at + OPENING_FOR_MAX;
-        let opening = busy.clone().filter(|t| is_recent(t.dialled_at)).count()
-            + self.connections.opening(is_recent);
+        let opening =
+            busy.clone().filter(|t| is_recent(t.dialled_at)).count() + self.connections.opening();
         let mut room = if targets.len() <= FEW_TARGETS {
             FEW_TARGETS
         } else {

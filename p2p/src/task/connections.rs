@@ -79,12 +79,12 @@ impl Connections {
         self.0.values().filter(is_dialled).count()
     }
 
-    /// The peers that this node has dialled recently, and that are not announced yet.
-    pub(super) fn opening(&self, is_recent: impl Fn(Instant) -> bool) -> usize {
+    /// The peers that this node has dialled, and that are not announced yet.
+    pub(super) fn opening(&self) -> usize {
         let new = self
             .0
             .values()
-            .filter(|peer| !peer.announced && is_recent(peer.since));
+            .filter(|peer| !peer.announced && peer.since.elapsed() < IDENTIFY_TIMEOUT / 2);
         new.filter(|peer| peer.connections.iter().any(|c| c.outbound))
             .count()
     }

@@ -33,6 +33,8 @@ pub(super) struct Dialing {
     pub(super) configured: Configured,
     /// The preferred peers. They are dialled even if enough others are connected.
     preferred: HashSet<PeerId>,
+    /// The number of peers that are preferred or configured.
+    reserved: usize,
     book: AddressBook,
     pub(super) backoff: Backoff,
     dials: HashMap<ConnectionId, Purpose>,
@@ -51,6 +53,7 @@ impl Dialing {
         Self {
             configured: Configured::new(config, local, now),
             preferred: HashSet::new(),
+            reserved: 0,
             book: AddressBook::new(backoff),
             backoff,
             dials: HashMap::new(),
@@ -186,6 +189,10 @@ impl Task {
         let peers = configured.chain(self.dialing.preferred.iter().copied());
         let behaviour = self.swarm.behaviour_mut();
         let reserved = behaviour.incoming.set_preferred(peers);
+        if std::mem::replace(&mut self.dialing.reserved, reserved) == reserved {
+            return;
+        }
+        behaviour.ping = crate::behaviour::pings(reserved);
         *behaviour.limits.limits_mut() =
             crate::behaviour::connection_limits(&self.limits, reserved);
     }

@@ -157,6 +157,11 @@ impl Simulation {
                 },
                 ..Heartbeat::default()
             },
+            validators: this
+                .tip()
+                .map_or(&self.origin.state, |(state, _)| state)
+                .next_validators()
+                .clone(),
             is_behind,
             is_starting: this.replica.as_ref().is_none_or(is_learning),
         };

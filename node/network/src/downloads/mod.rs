@@ -68,7 +68,7 @@ pub struct Downloads {
     requested: BTreeMap<RequestId, Wanted>,
     /// Since when a backlog of gossip is expected to bring the transactions.
     awaits_backlog: BTreeMap<FetchKey, Duration>,
-    /// The peers that were asked for blocks since the last commit.
+    /// The peers that were asked for blocks since the last commit, and have sent no valid one.
     asked_for_blocks: BTreeSet<PublicKey>,
 }
 
@@ -189,6 +189,12 @@ impl Downloads {
     pub fn receive(&mut self, id: RequestId, answer: Fetched, now: Duration) -> Option<Input> {
         let requested = self.requested.remove(&id)?;
         let OpenRequest { key, peer, .. } = *self.fetcher.requests().get(&id)?;
+        // Forged blocks of an unknown peer must not end the download from a validator.
+        let awaits_validator = !self.fetcher.is_validator(&peer)
+            && self.fetcher.is_under_way(key, now)
+            && self
+                .arriving(now)
+                .any(|one| one.key == key && self.fetcher.is_validator(&one.peer));
         let (verdict, input) = match (answer, self.wanted.get_mut(&key)?, requested) {
             (Fetched::ForCaller, ..) => {
                 self.fetcher.finish(id, FetchVerdict::Unchecked, now);
@@ -229,8 +235,13 @@ impl Downloads {
                     .take_while(|(height, (block, _))| block.header.height == *height)
                     .count();
                 blocks.truncate(count);
+                if count > 0 {
+                    self.asked_for_blocks.remove(&peer);
+                }
                 let verdict = if blocks.is_empty() {
                     FetchVerdict::Missing
+                } else if awaits_validator {
+                    FetchVerdict::Unchecked
                 } else if from.after(count as u64) <= *needed {
                     FetchVerdict::Partial
                 } else {
@@ -250,6 +261,20 @@ impl Downloads {
             blocks: Vec::new(),
         };
         input.or((key == FetchKey::Blocks).then_some(no_blocks))
+    }
+
+    pub fn judge(&mut self, peer: PublicKey, verdict: FetchVerdict, now: Duration) {
+        self.fetcher.judge(peer, verdict, now);
+        if verdict == FetchVerdict::Invalid {
+            self.record_asked(peer);
+        }
+    }
+
+    fn record_asked(&mut self, peer: PublicKey) {
+        if self.asked_for_blocks.len() >= ASKED_MAX {
+            self.asked_for_blocks.clear();
+        }
+        self.asked_for_blocks.insert(peer);
     }
 
     pub fn poll(&mut self, now: Duration, effects: &mut Vec<NetworkEffect>) {
@@ -282,10 +307,7 @@ impl Downloads {
             wanted => wanted.clone(),
         };
         if key == FetchKey::Blocks {
-            if self.asked_for_blocks.len() >= ASKED_MAX {
-                self.asked_for_blocks.clear();
-            }
-            self.asked_for_blocks.insert(peer);
+            self.record_asked(peer);
         }
         self.requested.insert(id, wanted.clone());
         Some(NetworkEffect::Request {

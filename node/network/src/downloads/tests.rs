@@ -71,6 +71,12 @@ fn only_the_requested_blocks_reach_the_replica() {
             _ => 0,
         };
         assert_eq!(count, expected);
+        assert_eq!(
+            downloads
+                .peers_withholding_blocks(Duration::ZERO)
+                .is_empty(),
+            count > 0
+        );
     }
 }
 

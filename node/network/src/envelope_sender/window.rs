@@ -18,6 +18,8 @@ const BYTES_MAX: u64 = 2 << 20;
 const FAIRNESS_BYTES: f64 = 256.0;
 /// A probe or its acknowledgement may be lost, so another one follows after this time.
 const PROBE_AGAIN_AFTER: Duration = Duration::from_secs(1);
+/// The time grows up to this while no acknowledgement arrives.
+const PROBE_AGAIN_AFTER_MAX: Duration = Duration::from_secs(4);
 /// A peer that acknowledges nothing for this time no longer sets the pace.
 const SILENT_AFTER: Duration = Duration::from_secs(3);
 /// Unacknowledged probes that are remembered. A window has about four.
@@ -124,15 +126,17 @@ impl Window {
 
     pub(super) fn needs_probe(&self, now: Duration) -> bool {
         self.sent - self.probed >= self.step_bytes()
-            || match self.probes.back() {
-                Some(last) => now >= last.at + PROBE_AGAIN_AFTER,
+            || match self.next_probe() {
+                Some(due) => now >= due,
                 None => self.base.is_none(),
             }
     }
 
     /// When [`Self::needs_probe`] becomes true if nothing else happens.
     pub(super) fn next_probe(&self) -> Option<Duration> {
-        Some(self.probes.back()?.at + PROBE_AGAIN_AFTER)
+        let last = self.probes.back()?.at;
+        let waited = last.saturating_sub(self.waits_since.unwrap_or(last));
+        Some(last + (2 * waited).clamp(PROBE_AGAIN_AFTER, PROBE_AGAIN_AFTER_MAX))
     }
 
     pub(super) fn record_probe(&mut self, number: u64, position: u64, now: Duration) {

@@ -32,7 +32,7 @@ const TIME_PER_BYTE: Duration = Duration::from_micros(40);
 const SAVED_TIME_MAX: Duration = Duration::from_secs(2);
 /// A request that is overdue counts against its peer from this age on.
 const FAILS_AFTER: Duration = Duration::from_millis(700);
-/// An answer without a verdict after this time was dropped by an overloaded replica.
+/// The longest that an answer may wait for its verdict.
 const VERIFYING_MAX: Duration = Duration::from_secs(30);
 const RETRY_FIRST: Duration = Duration::from_millis(250);
 const RETRY_MAX: Duration = Duration::from_secs(2);
@@ -344,7 +344,8 @@ impl<K: Copy + Ord> Fetcher<K> {
             let doubts = (
                 known.has_lied,
                 position.is_none(),
-                attempts.count,
+                // Otherwise new keys would always come before a validator that lacked a block once.
+                fetch.policy.persists.then_some(attempts.count),
                 is_resting,
             );
             let turn = fetch.policy.spreads_load.then_some(known.last_request);

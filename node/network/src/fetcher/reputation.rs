@@ -63,8 +63,9 @@ impl Reputations {
                 known.rests_until = Duration::ZERO;
                 if verdict == FetchVerdict::Partial {
                     known.last_request = 0;
+                } else {
+                    self.best = Some(peer);
                 }
-                self.best = Some(peer);
             }
             FetchVerdict::Unchecked | FetchVerdict::Missing => {}
             FetchVerdict::Failed | FetchVerdict::Invalid => {

@@ -151,6 +151,7 @@ impl Router {
     /// The replica runs, with the state after the block of `height`. Until then nothing is asked for.
     pub fn begin(&mut self, height: Height, sets: &ValidatorSets) {
         self.height = Some(height.next());
+        self.stuck = StuckTimer::new(sets.next.len());
         self.voters =
             [&sets.next, &sets.after_next].map(|set| set.iter().map(|one| one.address).collect());
         let validators: BTreeSet<Address> = self.voters.iter().flatten().copied().collect();
@@ -192,7 +193,9 @@ impl Router {
         let turns = Turns {
             feeders: self.turn,
             relays: self.relay_turn,
-            doubts_relays: self.doubts_relays_until.is_some(),
+            // A node without a vote would not notice that its relays send nothing.
+            doubts_relays: self.doubts_relays_until.is_some()
+                || !self.validators.contains(&self.own),
         };
         for (peer, needs) in self
             .links
@@ -336,7 +339,6 @@ impl Router {
         }
         self.decision = Some(decision);
         self.begin(certificate.height, sets);
-        self.stuck = StuckTimer::default();
         if !self.held.is_empty() && self.validators.contains(&self.own) {
             self.stuck.start(now);
         }

@@ -16,6 +16,8 @@ use std::{sync::Arc, time::Duration};
 pub(super) const STUCK_AFTER: Duration = Duration::from_millis(250);
 /// The longest time between two requests, also if faulty validators trickle new votes.
 pub(super) const STUCK_PAUSE_MAX: Duration = Duration::from_secs(2);
+/// Both times apply for each such number of validators.
+const VALIDATORS_PER_PAUSE: usize = 32;
 const ASKED_WHEN_STUCK: usize = 2;
 /// After this many requests without an own vote, the chosen relays may be faulty. Other relays
 /// are then chosen, and for a while more of them.
@@ -29,11 +31,20 @@ const REPEATED_VOTES_MAX: usize = 448;
 pub(super) struct StuckTimer {
     pub due: Option<Duration>,
     latest: Duration,
+    /// Stretches all pauses in a large network.
+    factor: u32,
     /// The requests since this node's last message.
     requests: u32,
 }
 
 impl StuckTimer {
+    pub fn new(validators: usize) -> Self {
+        Self {
+            factor: u32::try_from(validators.div_ceil(VALIDATORS_PER_PAUSE)).unwrap_or(1),
+            ..Self::default()
+        }
+    }
+
     pub fn start(&mut self, now: Duration) {
         if self.due.is_none() {
             self.restart(now);
@@ -41,7 +52,7 @@ impl StuckTimer {
     }
 
     fn restart(&mut self, now: Duration) {
-        self.latest = now + STUCK_PAUSE_MAX;
+        self.latest = now + STUCK_PAUSE_MAX * self.factor;
         self.record_progress(false, now);
     }
 
@@ -49,7 +60,7 @@ impl StuckTimer {
         if is_own {
             self.requests = 0;
         }
-        let pause = STUCK_AFTER * 2_u32.saturating_pow(self.requests);
+        let pause = STUCK_AFTER * self.factor * 2_u32.saturating_pow(self.requests);
         self.due = Some(self.latest.min(now + pause));
     }
 }
@@ -59,7 +70,7 @@ impl Router {
         self.stuck.requests = self.stuck.requests.saturating_add(1);
         self.stuck.restart(now);
         self.turn = self.turn.wrapping_add(1);
-        if self.stuck.requests >= DOUBT_RELAYS_AFTER && self.doubts_relays_until.is_none() {
+        if self.stuck.requests >= DOUBT_RELAYS_AFTER && self.stuck.requests.is_power_of_two() {
             self.doubts_relays_until = Some(now + DOUBT_RELAYS_FOR);
             self.relay_turn = self.relay_turn.wrapping_add(1);
             self.has_due_greetings = true;

@@ -474,3 +474,14 @@ fn a_stuck_validator_gets_no_second_copy_and_asks_ever_less_often() {
     assert_eq!(pauses, [250, 500, 1000, 2000, 2000]);
     assert_eq!(routers.arrived.len(), 6);
 }
+
+#[test]
+fn two_validators_that_claim_a_link_do_not_keep_sentries_from_asking_each_other() {
+    let mut routers = Routers::new(&[(1, 5), (5, 6), (6, 4), (2, 5), (3, 5)]);
+    for faulty in [2, 3] {
+        routers.ask(faulty, 5, &Needs::default());
+    }
+    routers.settle();
+    routers.broadcast(4, &vote(4, None));
+    assert!(routers.receivers(&vote(4, None)).contains(&1));
+}

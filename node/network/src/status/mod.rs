@@ -17,27 +17,40 @@ use crate::{
     packet::{Heartbeat, Packet},
     router::{PeerLink, Route},
 };
-use ledger::{keys::PublicKey, units::Height};
+use ledger::{keys::PublicKey, units::Height, validators::ValidatorSet};
 use replica::PeerHead;
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 /// The length of a tick.
 pub const STATUS_EVERY: Duration = Duration::from_secs(1);
 /// The ticks between two heartbeats. A report of absences is valid for four seconds.
 const HEARTBEAT_TICKS: u64 = 5;
 const REPORT_TICKS: u64 = 2;
+/// With many peers the pause grows, so that about this many validators and as many other peers get
+/// a heartbeat in each tick.
+const HEARTBEATS_PER_TICK: usize = 3;
 /// A node is stalled after this many ticks without a block.
 const STALLED_TICKS: u64 = 2;
 /// A peer may be this many blocks ahead of a node that keeps up.
 const LEAD_MAX: u64 = 2;
 /// The most requests of one tick to validators, and as many to other peers.
 const REQUESTS_MAX: usize = 8;
-/// A stalled node requests certificates with about this many signatures in each tick.
+/// Each of the two groups is asked for certificates with about this many signatures in a tick.
+const SIGNATURES_MAX: usize = 128;
+/// The same while a node is stalled, and no peer claims to be ahead.
 const STALLED_SIGNATURES: usize = 16;
+/// The chain may only be idle. After the first number of ticks, requests are rarer by the second.
+const IDLE_TICKS: u64 = 8;
+const IDLE_SLOWDOWN: u64 = 5;
 
 #[derive(Clone, Debug)]
 pub struct OwnStatus {
     pub heartbeat: Heartbeat,
+    pub validators: ValidatorSet,
     /// Whether this node is catching up.
     pub is_behind: bool,
     /// Whether it has no running replica, or must learn from which height it may vote.
@@ -55,9 +68,9 @@ struct StatusPeer {
     wants_absence: bool,
     /// The height in its last heartbeat, until it is asked.
     claimed: Height,
-    /// The fingerprint of its evidence in its last heartbeat, and when it was last asked.
+    /// The fingerprint of its evidence in its last heartbeat, and when it last answered.
     evidence: u64,
-    asked_evidence: u64,
+    answered_evidence: u64,
 }
 
 #[derive(Debug, Default)]
@@ -105,6 +118,7 @@ impl StatusExchange {
     pub fn record_head(&mut self, head: PeerHead) {
         if let Some(peer) = self.peers.get_mut(&head.peer) {
             peer.head = Some(head);
+            peer.answered_evidence = peer.evidence;
         }
     }
 
@@ -123,33 +137,43 @@ impl StatusExchange {
         }
     }
 
-    pub fn tick(
-        &mut self,
-        own: &OwnStatus,
-        is_validator: impl Fn(&PublicKey) -> bool,
-    ) -> StatusesDue {
+    pub fn tick(&mut self, own: &OwnStatus) -> StatusesDue {
+        let validators = BTreeSet::from_iter(own.validators.iter().map(|one| one.public_key));
         self.tick += 1;
         let before = std::mem::replace(&mut self.own, own.heartbeat.clone());
         if self.own.height != before.height {
             self.advanced_at = self.tick;
         }
         StatusesDue {
-            heartbeats: self.heartbeats(&before),
-            requests: self.requests(own, is_validator),
+            heartbeats: self.heartbeats(&before, &validators),
+            requests: self.requests(own, &validators),
         }
     }
 
-    fn heartbeats(&mut self, before: &Heartbeat) -> Vec<Route> {
+    fn heartbeats(&mut self, before: &Heartbeat, validators: &BTreeSet<PublicKey>) -> Vec<Route> {
         let own = &self.own;
         let has_news =
             own.evidence != before.evidence || own.wants_absence && !before.wants_absence;
+        let others = self
+            .peers
+            .keys()
+            .filter(|key| !validators.contains(key))
+            .count();
         let mut with_report = Vec::new();
         let mut without_report = Vec::new();
         for (key, peer) in self.peers.iter_mut().filter(|(_, one)| one.has_heartbeats) {
             let (ticks, receivers) = if peer.wants_absence && own.absence.is_some() {
                 (REPORT_TICKS, &mut with_report)
             } else {
-                (HEARTBEAT_TICKS, &mut without_report)
+                let group = if validators.contains(key) {
+                    validators.len()
+                } else {
+                    others
+                };
+                (
+                    HEARTBEAT_TICKS.max((group / HEARTBEATS_PER_TICK) as u64),
+                    &mut without_report,
+                )
             };
             let has_news = has_news || peer.wants_absence && own.absence != before.absence;
             if has_news || peer.told_at.is_none_or(|at| self.tick >= at + ticks) {
@@ -168,47 +192,46 @@ impl StatusExchange {
             .collect()
     }
 
-    fn requests(
-        &mut self,
-        own: &OwnStatus,
-        is_validator: impl Fn(&PublicKey) -> bool,
-    ) -> Vec<PublicKey> {
-        let is_stalled = self.tick >= self.advanced_at + STALLED_TICKS;
-        let validators = self
-            .peers
-            .keys()
-            .filter(|key| is_validator(key))
-            .count()
-            .max(1);
-        let polled_max = if own.is_behind || own.is_starting {
+    /// How many peers of each group are asked in this tick, although they have no news.
+    fn polled_count(&self, own: &OwnStatus) -> usize {
+        let validators = own.validators.len();
+        let stalled_for = self.tick - self.advanced_at;
+        let slowdown = if stalled_for > IDLE_TICKS {
+            IDLE_SLOWDOWN
+        } else {
+            1
+        };
+        let period = validators.div_ceil(STALLED_SIGNATURES) as u64 * slowdown;
+        if own.is_behind || own.is_starting {
             REQUESTS_MAX
-        } else if is_stalled
-            && self
-                .tick
-                .is_multiple_of(validators.div_ceil(STALLED_SIGNATURES) as u64)
-        {
+        } else if stalled_for >= STALLED_TICKS && self.tick.is_multiple_of(period) {
             STALLED_SIGNATURES.div_ceil(validators)
         } else {
             0
-        };
+        }
+    }
+
+    fn requests(&mut self, own: &OwnStatus, validators: &BTreeSet<PublicKey>) -> Vec<PublicKey> {
+        let requests_max = (SIGNATURES_MAX / validators.len()).clamp(1, REQUESTS_MAX);
+        let polled_count = self.polled_count(own);
+        let is_stalled = self.tick >= self.advanced_at + STALLED_TICKS;
         let expected_max = self.own.height.after(if is_stalled { 0 } else { LEAD_MAX });
         let mut peers = Vec::from_iter(&mut self.peers);
         peers.sort_by_key(|(_, peer)| peer.asked_at);
         let mut requests = Vec::new();
         let mut counts = [0; 2];
         for (key, peer) in peers {
-            let count = &mut counts[usize::from(is_validator(key))];
-            let has_news = peer.claimed > expected_max
-                || peer.evidence != peer.asked_evidence && peer.evidence != self.own.evidence;
+            let is_validator = validators.contains(key);
+            let count = &mut counts[usize::from(is_validator)];
+            let has_news = peer.head.is_none()
+                || peer.claimed > expected_max
+                || peer.evidence != peer.answered_evidence && peer.evidence != self.own.evidence;
             let is_polled = !peer.has_heartbeats && self.tick >= peer.asked_at + HEARTBEAT_TICKS;
-            let is_due = *count < REQUESTS_MAX && (has_news || is_polled || *count < polled_max);
-            let has_only_report =
-                !peer.has_heartbeats && self.own.wants_absence && is_validator(key);
-            let is_required = peer.head.is_none() || has_only_report;
-            if is_due || is_required {
-                *count += usize::from(!is_required);
+            let is_due = *count < requests_max && (has_news || is_polled || *count < polled_count);
+            let owes_report = !peer.has_heartbeats && self.own.wants_absence && is_validator;
+            if is_due || owes_report {
+                *count += 1;
                 peer.asked_at = self.tick;
-                peer.asked_evidence = peer.evidence;
                 peer.claimed = Height::GENESIS;
                 requests.push(*key);
             }

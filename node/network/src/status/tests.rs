@@ -1,7 +1,7 @@
 //! How many certificates a node requests.
 
 use super::*;
-use ledger::hash::BlockHash;
+use ledger::{hash::BlockHash, units::Power, validators::Validator};
 
 /// A node with 100 peers that have all answered once.
 fn connected(protocol: u32) -> StatusExchange {
@@ -32,12 +32,14 @@ fn asked(exchange: &mut StatusExchange, height: u64) -> Vec<u8> {
         height: Height(height),
         ..Heartbeat::default()
     };
+    let validators = (0..96).map(|number| Validator::new(PublicKey([number; 32]), Power(1)));
     let own = OwnStatus {
+        validators: ValidatorSet::new(validators.collect()).unwrap(),
         heartbeat,
         is_behind: false,
         is_starting: false,
     };
-    let due = exchange.tick(&own, |peer| peer.0[0] < 96);
+    let due = exchange.tick(&own);
     due.requests.iter().map(|peer| peer.0[0]).collect()
 }
 
@@ -45,7 +47,7 @@ fn asked(exchange: &mut StatusExchange, height: u64) -> Vec<u8> {
 fn a_node_that_keeps_up_asks_only_a_peer_with_news_and_only_once() {
     let exchange = &mut connected(10);
     assert!((1..30).all(|height| asked(exchange, height).is_empty()));
-    for (peer, height, evidence) in [(5, 31, 0), (6, 99, 0), (7, 30, 1)] {
+    for (peer, height, evidence) in [(5, 31, 0), (6, 99, 0), (97, 30, 1)] {
         let heartbeat = Heartbeat {
             height: Height(height),
             evidence,
@@ -53,15 +55,18 @@ fn a_node_that_keeps_up_asks_only_a_peer_with_news_and_only_once() {
         };
         exchange.receive(&PublicKey([peer; 32]), &heartbeat);
     }
-    assert_eq!(asked(exchange, 30), [6, 7]);
-    assert!(asked(exchange, 31).is_empty());
+    assert_eq!(asked(exchange, 30), [6, 97]);
+    assert_eq!(asked(exchange, 31), [97], "until it answers");
+    let head = exchange.heads().nth(97).unwrap();
+    exchange.record_head(head);
+    assert!(asked(exchange, 32).is_empty());
 }
 
 #[test]
 fn a_stalled_node_asks_a_few_peers_in_turn() {
     let exchange = &mut connected(10);
     assert_eq!(
-        Vec::from_iter((0..12).flat_map(|_| asked(exchange, 1))),
+        Vec::from_iter((0..50).flat_map(|_| asked(exchange, 1))),
         [0, 96, 1, 97]
     );
 }
@@ -69,7 +74,6 @@ fn a_stalled_node_asks_a_few_peers_in_turn() {
 #[test]
 fn peers_of_earlier_releases_are_all_polled() {
     let exchange = &mut connected(9);
-    let all =
-        std::collections::BTreeSet::from_iter((1..20).flat_map(|height| asked(exchange, height)));
+    let all = BTreeSet::from_iter((1..110).flat_map(|height| asked(exchange, height)));
     assert_eq!(all.len(), 100);
 }

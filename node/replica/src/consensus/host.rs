@@ -6,6 +6,9 @@ use arc_malachitebft_core_types::SignedMessage;
 
 /// The last round in which the time until a vote is repeated grows.
 const REBROADCAST_GROWTH_MAX: u32 = 60;
+/// A vote is repeated after five seconds for each such number of validators. Each repeat costs as
+/// much as the round itself, which may only be slow.
+const VALIDATORS_PER_REBROADCAST: usize = 16;
 
 /// The state that the library leaves to its host.
 pub(super) struct Host {
@@ -21,6 +24,7 @@ pub(super) struct Host {
     pub(super) verified: SignatureCache,
     pub(super) timeouts: Timeouts,
     pub(super) learned: Timeouts,
+    pub(super) validators: usize,
     /// The timeouts for the first round of the current height.
     pub(super) first_round: Timeouts,
     pub(super) actions: Vec<Action>,
@@ -195,7 +199,10 @@ impl Host {
         let of_kind = |timeouts: Timeouts| match timeout.kind {
             core::TimeoutKind::Propose => timeouts.propose,
             core::TimeoutKind::Prevote | core::TimeoutKind::Precommit => timeouts.vote,
-            core::TimeoutKind::Rebroadcast => LinearTimeouts::default().rebroadcast,
+            core::TimeoutKind::Rebroadcast => {
+                let factor = u32::try_from(self.validators / VALIDATORS_PER_REBROADCAST);
+                LinearTimeouts::default().rebroadcast * factor.unwrap_or(1).max(1)
+            }
             core::TimeoutKind::FinalizeHeight(duration) => duration,
         };
         let round = timeout.round.as_u32().unwrap_or(0);

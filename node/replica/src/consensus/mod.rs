@@ -116,7 +116,7 @@ pub struct Consensus {
     host: Host,
 }
 
-/// How long a replica waits in the first round. Each later round waits half as long again. The first round is shorter if its proposer has
+/// How long a replica waits in the first round. Each later round adds half of these values. The first round is shorter if its proposer has
 /// failed recently, see the module `proposers`. All rounds are longer on a slow network, see `latency`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timeouts {
@@ -186,6 +186,7 @@ impl Consensus {
             verified,
             first_round: timeouts,
             learned: timeouts,
+            validators: set.len(),
             timeouts,
             actions: Vec::new(),
         };
@@ -220,6 +221,7 @@ impl Consensus {
         let late = conflicts(driver.take_vote_evidence(), driver.take_proposal_evidence());
         self.host.report_conflicts(self.library.height().0, late);
         let host = &mut self.host;
+        host.validators = set.len();
         host.timers.clear();
         host.guard.forget_below(height);
         host.remote.iter_mut().for_each(|r| r.begin_height());

@@ -2,12 +2,13 @@
 //!
 //! Each round gives one sample: the time from this node's vote until it has a quorum's votes, for
 //! the prevotes or the precommits, whichever is shorter. A partition or a jump of the clock
-//! stretches only one of the two. The estimate falls to the longest of the recent samples.
+//! stretches only one of the two. The estimate falls to the median of the recent samples.
 //!
 //! # Trust
 //! Honest validators are a quorum, so withheld votes do not stretch a sample beyond their time. A
 //! faulty proposer could stretch it by giving this node its block before the others. So only a
-//! round whose proposal did not arrive in time raises the estimate.
+//! round whose proposal did not arrive in time raises the estimate. If faulty proposers split the
+//! votes of such a round, the rounds of the honest majority lower the estimate again.
 
 #[cfg(test)]
 mod tests;
@@ -17,10 +18,10 @@ use ledger::{
     certificate::{Vote, VoteKind},
     units::{Height, Round, TimestampMs},
 };
-use std::{collections::VecDeque, time::Duration};
+use std::time::Duration;
 
 const LATENCY_MAX: Duration = Duration::from_secs(5);
-const SAMPLES_MAX: usize = 6;
+const SAMPLES_MAX: usize = 5;
 /// A transaction reaches the proposer, and its proposal comes back. The third is a margin.
 const LATENCIES_PER_PROPOSAL: u32 = 3;
 const KINDS: [VoteKind; 2] = [VoteKind::Prevote, VoteKind::Precommit];
@@ -36,7 +37,7 @@ struct MeasuredRound {
 #[derive(Debug, Default)]
 pub(crate) struct QuorumLatency {
     estimate: Duration,
-    samples: VecDeque<Duration>,
+    samples: [Duration; SAMPLES_MAX],
     round: MeasuredRound,
 }
 
@@ -95,12 +96,15 @@ impl QuorumLatency {
     }
 
     fn add_sample(&mut self, sample: Duration) {
-        self.samples.truncate(SAMPLES_MAX - 1);
-        self.samples.push_front(sample);
-        let longest = self.samples.iter().copied().fold(sample, Duration::max);
-        self.estimate = self.estimate.min(longest);
-        if self.round.has_timed_out {
-            self.estimate = self.estimate.max(sample);
+        if self.round.has_timed_out && sample > self.estimate {
+            self.estimate = sample;
+            // The earlier samples are from a faster network.
+            self.samples = [sample; SAMPLES_MAX];
         }
+        self.samples.rotate_right(1);
+        self.samples[0] = sample;
+        let mut sorted = self.samples;
+        sorted.sort();
+        self.estimate = self.estimate.min(sorted[SAMPLES_MAX / 2]);
     }
 }

@@ -30,7 +30,7 @@ fn timeouts_grow_up_to_a_cap_and_shrink_to_the_configured_ones() {
     assert_eq!(round(latency, true, [1_500, 1_600]), 4_500);
     assert_eq!(round(latency, true, [90_000, 90_000]), 15_000);
     let later = Vec::from_iter((0..SAMPLES_MAX).map(|_| round(latency, false, [2, 2])));
-    assert_eq!(later[SAMPLES_MAX - 2..], [15_000, 500]);
+    assert_eq!(later, [15_000, 15_000, 500, 500, 500]);
 }
 
 #[test]

@@ -24,8 +24,8 @@ use std::{
 use tokio::task::JoinHandle;
 
 const HEAD_BYTES_MAX: usize = 64 << 10;
-/// Among more validators, one that starts learns only from the votes who is absent. The reports
-/// would be long and change each second while their network forms.
+/// In a larger set, a starting validator wants no reports of absences. While the network forms,
+/// they would be long and change each second.
 const FEW_VALIDATORS: usize = 16;
 
 /// Each peer is asked one question at a time, so that a silent one does not use up the slots of
@@ -68,6 +68,7 @@ pub fn own(services: &Services) -> OwnStatus {
                 || services.vote_inclusion.is_in_doubt(),
             absence,
         },
+        validators: services.chain.next_validators(),
         is_behind: services.progress().is_some(),
         is_starting: !services.replica.is_running() || is_learning,
     }
@@ -190,7 +191,7 @@ fn record_absence(services: &Services, peer: Peer, report: Option<&[u8]>) {
     }
 }
 
-/// Asks a validator for the time. An older program is not asked.
+/// Asks a validator for the time. An earlier release is not asked.
 async fn ask_clock(network: &Network, chain: &ChainView, diagnostics: &Diagnostics, peer: Peer) {
     let key = network.key_of(peer);
     let clocks = &diagnostics.clocks;
@@ -205,7 +206,8 @@ async fn ask_clock(network: &Network, chain: &ChainView, diagnostics: &Diagnosti
     }
 }
 
-/// Stores evidence of double signing that a peer sent. If a key is used on two machines, often only one of them notices it.
+/// Stores evidence of double signing that a peer sent. If a key is used on two machines, often
+/// only one of them notices it.
 fn store_evidence(services: &Arc<Services>, peer: Peer, evidence: Payload) {
     if services.evidence.newest().as_ref() == Some(&evidence.0) {
         return;

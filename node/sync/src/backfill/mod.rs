@@ -162,6 +162,7 @@ pub struct BackfillPlan {
     batch_bytes: usize,
     /// Whether the last request has got no answer.
     is_unanswered: bool,
+    asks_all_holders: bool,
 }
 
 impl BackfillPlan {
@@ -178,6 +179,7 @@ impl BackfillPlan {
             blocks_per_request: BLOCKS_PER_REQUEST_MAX,
             batch_bytes: usize::MAX,
             is_unanswered: false,
+            asks_all_holders: false,
         }
     }
 
@@ -204,8 +206,14 @@ impl BackfillPlan {
         let holders = peers
             .iter()
             .filter(|peer| (peer.earliest..=peer.latest).contains(&wanted));
-        // The request must suit each of the holders.
-        let earliest = holders.clone().map(|holder| holder.earliest).max();
+        // A false claim to have few blocks must not shrink all requests, and a false claim to have
+        // many must not shut out the other holders.
+        let all_earliest = holders.clone().map(|holder| holder.earliest);
+        let earliest = if self.asks_all_holders {
+            all_earliest.max()
+        } else {
+            all_earliest.min()
+        };
         let is_unanswered = std::mem::take(&mut self.is_unanswered);
         let Some(earliest) = earliest.filter(|_| !is_unanswered) else {
             // Write the collected blocks now, so that they are not lost, however long the wait is.
@@ -220,7 +228,10 @@ impl BackfillPlan {
             .saturating_sub(self.blocks_per_request.saturating_sub(1));
         let from = Height(lowest.max(earliest.0).max(1));
         BackfillStep::Request(BlockRequest {
-            holders: holders.map(|holder| holder.peer).collect(),
+            holders: holders
+                .filter(|holder| holder.earliest <= from)
+                .map(|holder| holder.peer)
+                .collect(),
             from,
             count: u32::try_from(wanted.0 - from.0 + 1).unwrap_or(u32::MAX),
         })
@@ -228,6 +239,7 @@ impl BackfillPlan {
 
     pub const fn record_no_answer(&mut self) {
         self.is_unanswered = true;
+        self.asks_all_holders = true;
     }
 
     /// Processes a peer's answer: blocks in ascending order from the requested height on. It may have fewer than requested.
@@ -271,6 +283,7 @@ impl BackfillPlan {
                 .saturating_mul(2)
                 .min(BLOCKS_PER_REQUEST_MAX);
         }
+        self.asks_all_holders = false;
         Ok(FetchVerdict::Complete)
     }
 

@@ -228,7 +228,7 @@ fn a_certificate_comes_from_the_block_above() {
 }
 
 #[test]
-fn a_request_suits_all_holders_and_is_not_repeated_at_once() {
+fn an_unanswered_request_is_repeated_later_and_then_suits_all_holders() {
     let peers = [
         peer_blocks(1, 1, 10),
         peer_blocks(2, 4, 10),
@@ -236,15 +236,13 @@ fn a_request_suits_all_holders_and_is_not_repeated_at_once() {
     ];
     let mut plan = plan(&Chain::new(10), 10);
     let request = block_request(plan.next(&peers));
-    assert_eq!(
-        (&request.holders[..], request.from),
-        (&[1, 2][..], Height(4))
-    );
+    assert_eq!((&request.holders[..], request.from), (&[1][..], Height(1)));
     let verdict = plan.record_answer(request.count, &Vec::<Vec<u8>>::new());
     assert_eq!(verdict.unwrap(), FetchVerdict::Failed);
     plan.record_no_answer();
     assert_eq!(plan.next(&peers), BackfillStep::Wait);
-    assert_eq!(block_request(plan.next(&peers)), request);
+    let request = block_request(plan.next(&peers));
+    assert_eq!((request.holders, request.from), (vec![1, 2], Height(4)));
 }
 
 /// Large blocks are written in segments, so memory never holds more than one segment.

@@ -5,7 +5,8 @@
 //!
 //! # Trust
 //! What peers claim to have decides only what is tried. A false offer costs one attempt. A false
-//! claim to have the next block delays a snapshot by 20 seconds.
+//! claim to have the next block delays a snapshot by 20 seconds for each key, or longer if the peer
+//! trickles an answer.
 
 use crate::{
     SyncFacts, SyncMode, Time,
@@ -30,6 +31,9 @@ const RETRY_AFTER: Duration = Duration::from_secs(30);
 /// The next block counts as gone when all peers that claim it have withheld it for this time.
 /// An honest peer may fail a few requests, and a snapshot costs this node its older blocks.
 const WITHHELD_MAX: Duration = Duration::from_secs(20);
+/// More configured peers are dialled in turn, and each dead host delays the others by this time.
+const DIALLED_AT_ONCE_MAX: usize = 16;
+const TIME_PER_DIAL: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Copy, Debug)]
 pub struct SyncSettings {
@@ -230,7 +234,17 @@ impl Planner {
             return wait(WaitReason::Undecided);
         }
         let configured = self.settings.configured_peers;
-        if !rules::has_heard_peers(facts.peers.len(), configured, now.elapsed) {
+        let dialled_in_turn = if configured > DIALLED_AT_ONCE_MAX {
+            configured
+        } else {
+            0
+        };
+        let dialling = TIME_PER_DIAL * u32::try_from(dialled_in_turn).unwrap_or(0);
+        if !rules::has_heard_peers(
+            facts.peers.len(),
+            configured,
+            now.elapsed.saturating_sub(dialling),
+        ) {
             return wait(WaitReason::Undecided);
         }
         let are_blocks_gone = facts.is_next_block_gone()

@@ -163,7 +163,7 @@ impl NetworkDriver {
         None
     }
 
-    /// Calls a method of the core that has no effects.
+    /// Calls a method of the core that sends nothing.
     pub fn read<T>(&self, read: impl FnOnce(&mut NetworkCore, Duration) -> T) -> T {
         read(&mut lock(&self.state).core, self.started.elapsed())
     }

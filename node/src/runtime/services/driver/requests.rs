@@ -34,8 +34,8 @@ impl NetworkDriver {
         let answer = NetworkInput::Answer(id, answer.unwrap_or(Fetched::Failed));
         if ticket.is_some() {
             self.step(answer);
-        } else {
-            self.replica.send(ReplicaRequest::Fetched(answer));
+        } else if !self.replica.send(ReplicaRequest::Fetched(answer)) {
+            self.step(NetworkInput::Answer(id, Fetched::Nothing));
         }
     }
 
