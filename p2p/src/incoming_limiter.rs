@@ -256,8 +256,6 @@ mod tests {
         for ip in [CROWD, OTHER] {
             assert!(limiter.admit(newcomer, origin(ip), now).is_err());
         }
-        limiter.set_preferred([newcomer].into_iter());
-        assert!(limiter.admit(newcomer, origin(OTHER), now).is_ok());
         limiter.set_preferred([peers[3]].into_iter());
         assert!(limiter.admit(newcomer, origin(OTHER), now).is_ok());
         assert_eq!(limiter.to_close, []);

@@ -18,6 +18,16 @@ const POLL_INTERVAL: Duration = Duration::from_millis(30);
 /// Waits until the nodes have the newest block, and those that were just `started` take part in the
 /// chain. It does not wait for what a fault or a missing quorum prevents.
 pub fn settle(out: Output, testnet: &Testnet, started: &[Member]) -> Result<NetworkStatus> {
+    settle_unless(out, testnet, started, &|| false)
+}
+
+/// Like [`settle`], for a command that handles Ctrl-C itself.
+pub fn settle_unless(
+    out: Output,
+    testnet: &Testnet,
+    started: &[Member],
+    is_interrupted: &dyn Fn() -> bool,
+) -> Result<NetworkStatus> {
     let mut deadline = Instant::now() + SETTLE_TIMEOUT;
     let mut poller = Poller::new(testnet)?;
     let mut status = poller.poll()?;
@@ -46,7 +56,7 @@ pub fn settle(out: Output, testnet: &Testnet, started: &[Member]) -> Result<Netw
             most_peers = peers.max(most_peers);
             deadline = Instant::now() + SETTLE_TIMEOUT;
         }
-        if Instant::now() >= deadline {
+        if Instant::now() >= deadline || is_interrupted() {
             let name = &late.name;
             out.note(&format!(
                 "{name} has not caught up yet; see `tintype testnet status`"

@@ -113,9 +113,6 @@ fn a_node_that_finds_all_places_taken_reports_it() {
         runtime.block_on(p2p::Network::start(config)).unwrap()
     };
     let (full, mut events) = start(1, vec![]);
-    full.prefer(Vec::from_iter(p2p::Peer::from_public_key(
-        &key(2).public_key(),
-    )));
     let occupant = start(2, full.listening());
     runtime.block_on(async {
         while full.peers().is_empty() {

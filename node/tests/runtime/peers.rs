@@ -247,9 +247,19 @@ fn a_silent_peer_gets_one_request_at_a_time() {
 fn all_bodies_of_a_block_are_requested() {
     let scene = scene();
     let (chain, [own, away]) = (scene.chain, &scene.keys);
-    let mut sorted: Vec<TxId> = (0..5000u32)
-        .map(|i| TxId(ledger::hash::hash(ledger::hash::Domain::Vote, &i.to_be_bytes()).0))
-        .collect();
+    let body = |nonce| {
+        let transaction = ledger::transaction::Transaction {
+            chain,
+            sender: away.public_key(),
+            nonce: ledger::units::Nonce(nonce),
+            last_valid: Height(100),
+            operations: vec![ledger::transaction::Operation::TakeSnapshot],
+        };
+        let signed = transaction.sign(away);
+        (signed.id(), codec::encode(&signed))
+    };
+    let bodies = std::collections::BTreeMap::from_iter((0..5000).map(body));
+    let mut sorted: Vec<TxId> = bodies.keys().rev().copied().collect();
     let header = Header {
         time: TimestampMs(1),
         transaction_ids: transaction_ids_hash(sorted.iter().copied()),
@@ -282,11 +292,13 @@ fn all_bodies_of_a_block_are_requested() {
         // A busy node can miss the answer, and then begins again.
         for _ in 0..10 {
             let (request, reply) = peer.next_request().await;
-            match request {
-                Request::Bodies { ids } => asked.push(ids),
-                other => panic!("{other:?}"),
-            }
-            reply.send(Response::Bodies(vec![]));
+            let Request::Bodies { ids } = request else {
+                panic!("{request:?}");
+            };
+            reply.send(Response::Bodies(
+                ids.iter().map(|id| bodies[id].clone().into()).collect(),
+            ));
+            asked.push(ids);
             asked.dedup();
             if asked.len() == 2 {
                 break;

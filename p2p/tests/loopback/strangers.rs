@@ -83,6 +83,22 @@ async fn a_preferred_peer_is_always_admitted() {
     node.connected(validator.peer()).await;
 }
 
+#[tokio::test]
+async fn validators_connect_beyond_the_limit_on_connections() {
+    let mut small = config(1, &[]);
+    small.limits.connections_max = 2;
+    let node = Node::start(small).await;
+    let mut validators = Vec::new();
+    for seed in 10..34 {
+        let mut settings = config(seed, &[node.address()]);
+        settings.discovers = false;
+        validators.push(Node::start(settings).await);
+    }
+    node.network
+        .prefer(validators.iter().map(Node::peer).collect());
+    eventually("all validators are connected", || node.peers().len() == 24).await;
+}
+
 /// Connects 24 strangers, each from an address of its own.
 async fn connect_crowd(node: &mut Node) -> Vec<(Cable, Node)> {
     let mut peers = Vec::new();

@@ -17,6 +17,8 @@ use replica::{Input, message::Message};
 const REQUEST_BYTES: usize = 150;
 const HEAD_BYTES: usize = 1000;
 const PIECE_HEADER_BYTES: usize = 16;
+/// The votes of a set are verified together, and pieces and probes are read together.
+const BATCHING_GAIN: u64 = 8;
 
 /// The way from one node to another. The way back is another link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,14 +77,17 @@ impl Packet {
         bytes as u64
     }
 
-    /// The signatures of votes in it, or 1.
-    fn work(&self) -> u64 {
-        let votes = match self {
-            Self::Consensus(message) => message.votes().len(),
-            Self::Answer(_, Answer::Head(_, Some(head))) => head.certificate.signatures.len(),
-            _ => 1,
-        };
-        votes.max(1) as u64
+    /// The time that its receiver needs, if a single message takes `message_us`.
+    fn cost_us(&self, message_us: u64) -> u64 {
+        let batched_us = message_us / BATCHING_GAIN;
+        match self {
+            Self::Consensus(message) => message_us.max(batched_us * message.votes().len() as u64),
+            Self::Answer(_, Answer::Head(_, Some(head))) => {
+                message_us + batched_us * head.certificate.signatures.len() as u64
+            }
+            Self::Envelopes(_) | Self::Acknowledgement(_) => batched_us,
+            _ => message_us,
+        }
     }
 }
 
@@ -160,7 +165,7 @@ impl Simulation {
             return Ok(());
         }
         self.report.messages += 1;
-        self.occupy_for(to, packet.work() * self.world.message_us);
+        self.occupy_for(to, packet.cost_us(self.world.message_us));
         match packet {
             Packet::Consensus(message) => {
                 let from = self.nodes[from].public_key;

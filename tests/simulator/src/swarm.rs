@@ -85,7 +85,7 @@ impl World {
 
     fn choose_sync(&mut self, random: &mut Random) {
         self.archive_percent = random.pick(&[0, 0, 30]);
-        self.varied_settings = random.chance(60);
+        self.varied_settings = random.chance(80);
         self.slow_dials = random.chance(40);
         self.resent_percent = random.pick(&[0, 20]);
         self.lies = Lies::random(random);

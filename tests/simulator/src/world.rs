@@ -42,7 +42,7 @@ pub struct World {
     /// So many of the last nodes have `slow_hardware`. The others execute in no time.
     pub slow_nodes: usize,
     pub slow_hardware: Hardware,
-    /// The time that a node needs for each packet, or for each vote in it.
+    /// The time that a node needs for each message.
     pub message_us: u64,
     /// The older version of the peer protocol that the last node speaks.
     pub older_peer: Option<u32>,

@@ -44,7 +44,7 @@ const ORDERS: [(&str, &str); 9] = [
     ),
     (
         "node/replica/src",
-        "heights > inputs > {filter, pacing, proposal, reporting, status, validation} > io > {mempool, proposers} > {consensus, recent_votes} > \
+        "heights > inputs > {filter, pacing, proposal, reporting, status, validation} > io > {latency, mempool, proposers} > {consensus, recent_votes} > \
          {candidates, early, evidence, remote, signer, startup, timing} > message",
     ),
     (

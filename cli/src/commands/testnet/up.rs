@@ -14,7 +14,7 @@ use crate::{
     setup::{
         accounts_file,
         first_block::{FIRST_BLOCK_TIMEOUT, first_block},
-        settle::settle,
+        settle::settle_unless,
     },
     testnet::{
         Member, Testnet,
@@ -311,7 +311,7 @@ fn show_first_block(
 ) -> Result {
     let testnet = context.testnet()?;
     first_block(poller, &testnet, limit, is_interrupted)?;
-    let status = &settle(context.out, &testnet, &testnet.members()?)?;
+    let status = &settle_unless(context.out, &testnet, &testnet.members()?, is_interrupted)?;
     let text = || view::render_for(context.out, status);
     context.out.result(&Started { status, undone }, text);
     Ok(())

@@ -44,7 +44,7 @@ impl NodeSettings {
             mode: random.pick(&[SyncMode::Auto, SyncMode::Snapshot, SyncMode::Blocks]),
             backfills: blocks_kept.is_none(),
             // A node exits if peers have pruned the block, and its operator must name another one.
-            names_checkpoint: world.blocks_kept.is_none() && random.chance(70),
+            names_checkpoint: world.blocks_kept.is_none() && random.chance(90),
         }
     }
 }

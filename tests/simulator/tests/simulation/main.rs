@@ -1,6 +1,7 @@
 //! Simulated networks of replicas with lost messages, crashes, lost data and malicious validators. Each seed gives another network. A
 //! failure names its seed, which replays it.
 
+mod distant_load;
 mod limited_links;
 mod scale;
 mod slow_nodes;
