@@ -100,6 +100,10 @@ pub struct Router {
     /// The sorted validators of this height, and those of the next.
     voters: [Vec<Address>; 2],
     links: Links,
+    /// Both follow from the links, which a vote should not have to read: the signers that some
+    /// peer gets, and whether some peer needs gossip.
+    served: BTreeSet<Address>,
+    gossips: bool,
     /// The messages of this height and the next.
     held: BTreeMap<Height, HeldHeight>,
     decision: Option<Decision>,
@@ -126,6 +130,8 @@ impl Router {
             height: None,
             validators: BTreeSet::new(),
             links: Links::default(),
+            served: BTreeSet::new(),
+            gossips: false,
             held: BTreeMap::new(),
             decision: None,
             due_repeats: BTreeSet::new(),
@@ -187,6 +193,14 @@ impl Router {
             return;
         }
         self.links.serve(&self.own, &self.validators);
+        self.served = self
+            .links
+            .0
+            .values()
+            .flat_map(|peer| &peer.served)
+            .copied()
+            .collect();
+        self.gossips = self.links.need_gossip();
         if only_new && !self.links.has_ungreeted_peer() {
             return;
         }
@@ -206,8 +220,8 @@ impl Router {
     }
 
     /// Whether consensus messages that arrive by gossip must be forwarded by gossip.
-    pub fn gossips(&self) -> bool {
-        self.links.need_gossip()
+    pub const fn gossips(&self) -> bool {
+        self.gossips
     }
 
     /// Whether a message that this peer has gossiped must be forwarded by gossip. The list of peers
@@ -272,8 +286,10 @@ impl Router {
         let needs_it = |address: &Address, peer: &LinkState| {
             *address != from && peer.needs_relayed(&held, &own)
         };
-        if held.signer.is_some() {
-            self.send([&held], needs_it);
+        if let Some(signer) = &held.signer {
+            if self.served.contains(signer) {
+                self.send([&held], needs_it);
+            }
         } else {
             let spreads = is_new && self.validators.len() > FAN_OUT + 1;
             self.fan_out(std::slice::from_ref(&held), |address, peer| {
