@@ -15,6 +15,9 @@ use std::{
 
 /// How long a node may take to write a snapshot.
 const TAKE_TIMEOUT: Duration = Duration::from_secs(300);
+/// A chain may defer a snapshot by a block for each validator, until the previous picture closes,
+/// and as many again until a regular snapshot. The command waits longer while these blocks come.
+const DEFERRED_BLOCKS_MAX: u64 = 2 * ledger::validators::VALIDATORS_MAX as u64;
 /// How long the other nodes are watched after the first one has the snapshot.
 const OTHERS_TIMEOUT: Duration = Duration::from_secs(5);
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(1500);
@@ -62,10 +65,17 @@ pub fn wait_for_snapshot(
     height: Height,
 ) -> Result<api::Snapshot> {
     let list = || Ok(client.get(paths::SNAPSHOTS)?);
-    let Some(taken) = watch(client, list, height, Instant::now() + TAKE_TIMEOUT)? else {
-        let message = format!("{} has not taken the snapshot yet", client.name());
-        return Err(Failure::failed("timeout", message)
-            .help("see `tintype snapshot list`, and `tintype status` for problems"));
+    let mut reached = height;
+    let taken = loop {
+        if let Some(taken) = watch(client, list, height, Instant::now() + TAKE_TIMEOUT)? {
+            break taken;
+        }
+        let before = std::mem::replace(&mut reached, client.status(REMOTE_TIMEOUT)?.height);
+        if reached <= before || reached > height.after(DEFERRED_BLOCKS_MAX) {
+            let message = format!("{} has not taken the snapshot yet", client.name());
+            return Err(Failure::failed("timeout", message)
+                .help("see `tintype snapshot list`, and `tintype status` for problems"));
+        }
     };
     let deadline = Instant::now() + OTHERS_TIMEOUT;
     let takes_part = |other: &&Client| {

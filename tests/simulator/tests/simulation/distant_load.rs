@@ -29,7 +29,12 @@ pub fn run(validators: usize, observers: usize, failing: usize, message_us: u64)
         }),
         ..World::calm(1)
     };
-    let simulation = Simulation::start(world, Origin::for_load(validators, &client())).unwrap();
+    let mut origin = Origin::for_load(validators, &client());
+    // With many validators, the requested snapshot would otherwise wait for the next regular one.
+    origin.genesis.parameters.snapshot_interval = 100_000;
+    origin.chain = origin.genesis.chain_id();
+    origin.state = ledger::state::State::genesis(&origin.genesis).unwrap();
+    let simulation = Simulation::start(world, origin).unwrap();
     let report = simulation.run_load(LOAD).unwrap();
     assert!(report.is_complete, "{report:?}");
     assert_eq!(
