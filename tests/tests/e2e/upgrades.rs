@@ -107,7 +107,14 @@ fn everything_crosses_the_switch() {
     assert_eq!(net.ok("query upgrade")["protocol"], 5);
 
     let height = number(&net.ok("tx upgrade 6"), "height");
-    net.assert_agreement(height, 5);
+    // The nodes are not counted, because the follower has this root only at a snapshot height.
+    for node in 0..5 {
+        net.wait_for_success(&format!("query block {height} --node node{node}"));
+    }
+    assert_eq!(
+        net.ok(&format!("verify roots --height {height}"))["agree"],
+        true
+    );
     assert_eq!(
         [height - 1, height].map(|h| protocol_of_block(&net, h)),
         [5, 6]

@@ -31,6 +31,8 @@ const DOWNLOAD_PAUSE_MAX: Duration = Duration::from_secs(3);
 const USUAL_DOWNLOAD_MAX: Duration = Duration::from_secs(60);
 /// The most peers that are remembered as asked for the next block.
 const ASKED_MAX: usize = 1024;
+/// A peer may withhold blocks from this request on. An honest one may lose the first ones.
+const WITHHOLDS_FROM: u32 = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FetchKey {
@@ -68,8 +70,8 @@ pub struct Downloads {
     requested: BTreeMap<RequestId, Wanted>,
     /// Since when a backlog of gossip is expected to bring the transactions.
     awaits_backlog: BTreeMap<FetchKey, Duration>,
-    /// The peers that were asked for blocks since the last commit, and have sent no valid one.
-    asked_for_blocks: BTreeSet<PublicKey>,
+    /// How often each peer was asked for blocks since the last commit or its last valid block.
+    asked_for_blocks: BTreeMap<PublicKey, u32>,
 }
 
 impl Downloads {
@@ -79,7 +81,7 @@ impl Downloads {
             wanted: BTreeMap::new(),
             requested: BTreeMap::new(),
             awaits_backlog: BTreeMap::new(),
-            asked_for_blocks: BTreeSet::new(),
+            asked_for_blocks: BTreeMap::new(),
         }
     }
 
@@ -252,6 +254,13 @@ impl Downloads {
             (Fetched::Nothing, ..) => (FetchVerdict::Missing, None),
             _ => (FetchVerdict::Failed, None),
         };
+        // Peers that have pruned a block must not take every turn from one that has failed once.
+        // The last sender is also asked for a block that it has not claimed.
+        let has_claimed = key == FetchKey::Blocks && !self.fetcher.is_best(&peer);
+        let verdict = match verdict {
+            FetchVerdict::Missing if has_claimed => FetchVerdict::Failed,
+            verdict => verdict,
+        };
         self.fetcher.finish(id, verdict, now);
         if verdict == FetchVerdict::Complete {
             self.end(key);
@@ -266,15 +275,16 @@ impl Downloads {
     pub fn judge(&mut self, peer: PublicKey, verdict: FetchVerdict, now: Duration) {
         self.fetcher.judge(peer, verdict, now);
         if verdict == FetchVerdict::Invalid {
-            self.record_asked(peer);
+            self.record_asked(peer, WITHHOLDS_FROM);
         }
     }
 
-    fn record_asked(&mut self, peer: PublicKey) {
+    fn record_asked(&mut self, peer: PublicKey, times: u32) {
         if self.asked_for_blocks.len() >= ASKED_MAX {
             self.asked_for_blocks.clear();
         }
-        self.asked_for_blocks.insert(peer);
+        let count = self.asked_for_blocks.entry(peer).or_default();
+        *count = WITHHOLDS_FROM.min(*count + times);
     }
 
     pub fn poll(&mut self, now: Duration, effects: &mut Vec<NetworkEffect>) {
@@ -307,7 +317,7 @@ impl Downloads {
             wanted => wanted.clone(),
         };
         if key == FetchKey::Blocks {
-            self.record_asked(peer);
+            self.record_asked(peer, 1);
         }
         self.requested.insert(id, wanted.clone());
         Some(NetworkEffect::Request {
@@ -340,8 +350,8 @@ impl Downloads {
         };
         self.asked_for_blocks
             .iter()
-            .copied()
-            .filter(|peer| !is_sending(peer))
+            .filter(|(peer, count)| **count == WITHHOLDS_FROM && !is_sending(peer))
+            .map(|(peer, _)| *peer)
             .collect()
     }
 }

@@ -71,26 +71,24 @@ fn only_the_requested_blocks_reach_the_replica() {
             _ => 0,
         };
         assert_eq!(count, expected);
-        assert_eq!(
-            downloads
-                .peers_withholding_blocks(Duration::ZERO)
-                .is_empty(),
-            count > 0
-        );
+        assert_eq!(downloads.asked_for_blocks.is_empty(), count > 0);
     }
 }
 
 #[test]
-fn a_peer_withholds_blocks_only_while_nothing_arrives() {
+fn a_peer_withholds_blocks_from_the_third_request_on_while_nothing_arrives() {
     let mut downloads = downloads();
-    want_blocks(&mut downloads);
-    downloads.poll(Duration::ZERO, &mut Vec::new());
-    downloads
-        .fetcher
-        .record_progress(RequestId(1), 1, Duration::ZERO);
-    assert_eq!(downloads.peers_withholding_blocks(Duration::ZERO), []);
+    let now = Duration::from_secs(30);
+    for request in 1..=3 {
+        assert_eq!(downloads.peers_withholding_blocks(now), []);
+        downloads.receive(RequestId(request - 1), Fetched::Failed, Duration::ZERO);
+        want_blocks(&mut downloads);
+        downloads.poll(now, &mut Vec::new());
+    }
+    downloads.fetcher.record_progress(RequestId(3), 1, now);
+    assert_eq!(downloads.peers_withholding_blocks(now), []);
     assert_eq!(
-        downloads.peers_withholding_blocks(DOWNLOAD_PAUSE_MAX),
+        downloads.peers_withholding_blocks(now + DOWNLOAD_PAUSE_MAX),
         [PEER]
     );
 }

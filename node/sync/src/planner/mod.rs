@@ -5,7 +5,7 @@
 //!
 //! # Trust
 //! What peers claim to have decides only what is tried. A false offer costs one attempt. A false
-//! claim to have the next block delays a snapshot by 20 seconds for each key, or longer if the peer
+//! claim to have the next block delays a snapshot by 40 seconds for each key, or longer if the peer
 //! trickles an answer.
 
 use crate::{
