@@ -253,7 +253,7 @@ fn all_bodies_of_a_block_are_requested() {
             sender: away.public_key(),
             nonce: ledger::units::Nonce(nonce),
             last_valid: Height(100),
-            operations: vec![ledger::transaction::Operation::TakeSnapshot],
+            operations: vec![Operation::TakeSnapshot],
         };
         let signed = transaction.sign(away);
         (signed.id(), codec::encode(&signed))
