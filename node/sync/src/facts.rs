@@ -99,7 +99,7 @@ impl<P: Ord> SyncFacts<'_, P> {
                 .all(|peer| self.withholds_blocks(peer))
     }
 
-    fn withholds_blocks(&self, peer: &P) -> bool {
+    pub(crate) fn withholds_blocks(&self, peer: &P) -> bool {
         self.connected
             .get(peer)
             .is_some_and(|key| self.withholding.contains(key))

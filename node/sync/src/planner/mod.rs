@@ -5,7 +5,7 @@
 //!
 //! # Trust
 //! What peers claim to have decides only what is tried. A false offer costs one attempt. A false
-//! claim to have the next block delays a snapshot by 40 seconds for each key, or longer if the peer
+//! claim to have the next block delays a snapshot by 35 seconds for each key, or longer if the peer
 //! trickles an answer.
 
 use crate::{
@@ -30,7 +30,7 @@ const JOIN_RETRY_AFTER: Duration = Duration::from_secs(1);
 const RETRY_AFTER: Duration = Duration::from_secs(30);
 /// The next block counts as gone when all peers that claim it have withheld it for this time.
 /// An honest peer may fail a few requests, and a snapshot costs this node its older blocks.
-const WITHHELD_MAX: Duration = Duration::from_secs(20);
+const WITHHELD_MAX: Duration = Duration::from_secs(15);
 /// More configured peers are dialled in turn, and each dead host delays the others by this time.
 const DIALLED_AT_ONCE_MAX: usize = 16;
 const TIME_PER_DIAL: Duration = Duration::from_millis(500);

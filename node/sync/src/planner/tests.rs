@@ -67,5 +67,5 @@ fn any_newer_snapshot_is_fetched_if_no_peer_has_the_next_block() {
 fn a_claim_to_have_the_next_block_expires_only_if_the_peer_withholds_it() {
     let peers = [peer(2, 2, 10), peer(3, 1, 10), peer(9, 1, 10)];
     assert!(attempts(SyncMode::Blocks, &peers, &[9]).is_empty());
-    assert_eq!(attempts(SyncMode::Blocks, &peers, &[3, 9]), [21, 51]);
+    assert_eq!(attempts(SyncMode::Blocks, &peers, &[3, 9]), [16, 46]);
 }

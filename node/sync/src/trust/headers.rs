@@ -17,6 +17,8 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 pub struct HeaderSearch<P> {
     root: TrustRoot,
     followers: BTreeMap<P, HeaderFollower>,
+    /// The peers that withhold blocks. They are awaited only until another peer has a proof.
+    withholding: Vec<P>,
     newest: Option<Box<ProvenHeader>>,
     deadline: Duration,
 }
@@ -47,6 +49,11 @@ impl<P: Copy + Ord> HeaderSearch<P> {
         }
         Some(Self {
             root: TrustRoot::Header(trusted),
+            withholding: followers
+                .keys()
+                .copied()
+                .filter(|peer| facts.withholds_blocks(peer))
+                .collect(),
             followers,
             newest: None,
             deadline: now + TIMEOUT,
@@ -77,7 +84,9 @@ impl<P: Copy + Ord> HeaderSearch<P> {
             Some(FollowStep::Proven(proven)) => {
                 // Only a newer header can change the result. Other peers may never answer.
                 let reached = proven.block.header.height;
-                self.followers.retain(|_, other| other.goal() > reached);
+                self.followers.retain(|peer, other| {
+                    other.goal() > reached && !self.withholding.contains(peer)
+                });
                 let both = self.newest.take().into_iter().chain([proven]);
                 self.newest = both.max_by_key(|proven| proven.block.header.height);
             }
