@@ -156,7 +156,8 @@ class Page(unittest.TestCase):
     def test_one_command_writes_all_tables_except_the_separate_runs(self):
         shown = set(re.findall(r"<!-- just benchmark (.*) -->", page.PATH.read_text()))
         run = {name for name, one in benchmark.SCENARIOS.items() if one in benchmark.ON_PAGE}
-        self.assertEqual(shown, run | {page.HEAD, "links", "scale", "release: hosts"} | {"cold", "cold-blocks", "build"})
+        separate = {"scale", "cold", "cold-blocks", "build"}
+        self.assertEqual(shown, run | {page.HEAD, "links", "release: hosts"} | separate)
 
     def test_one_commit_and_machine_are_named_once(self):
         tables = [("release", self.OLD), ("idle", self.OLD.replace("01-01", "01-02"))]
