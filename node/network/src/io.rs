@@ -64,7 +64,7 @@ pub enum NetworkInput {
     /// Due every [`crate::STATUS_EVERY`].
     OwnStatus(OwnStatus),
 
-    /// All connected peers.
+    /// Replaces the list of connected peers.
     Peers(Vec<PeerLink>),
     /// What a peer has reported is void: its connection has ended, or it is on another branch.
     Disconnected(PublicKey),

@@ -80,7 +80,7 @@ impl NetworkCore {
     pub fn step(&mut self, input: NetworkInput, now: Duration) -> Vec<NetworkEffect> {
         let mut effects = Vec::new();
         // Polling reads every link, which would make the cost of a height quadratic.
-        let leaves_links_alone = matches!(
+        let skips_polling = matches!(
             input,
             NetworkInput::Packet {
                 packet: Packet::Message(_) | Packet::Holds(_) | Packet::Heartbeat(_),
@@ -90,7 +90,7 @@ impl NetworkCore {
         self.handle(input, now, &mut effects);
         let routes = self.router.take_routes();
         effects.extend(routes.into_iter().map(NetworkEffect::Route));
-        if !leaves_links_alone {
+        if !skips_polling {
             self.poll_sender(now, &mut effects);
             self.downloads.poll(now, &mut effects);
         }

@@ -37,7 +37,7 @@ use std::{
     task::{Context, Poll},
 };
 
-/// A connected peer.
+/// A connected peer, and the ways in which messages reach it.
 #[derive(Clone, Debug)]
 pub struct Link {
     pub peer: Peer,

@@ -7,8 +7,8 @@ use super::{Event, Simulation, Violation, network::Link, sync::micros};
 use ledger::keys::PublicKey;
 use node_network::{HEARTBEAT_VERSION, Needs, NetworkInput, PeerLink, peers_pause};
 
-/// Peers of earlier versions have no direct streams.
-const DIRECT_VERSION: u32 = 7;
+/// Releases that speak only earlier versions have no direct streams.
+const DIRECT_VERSION: u32 = 6;
 
 impl Simulation {
     /// Gives pairs of nodes a new stream, if both run and one reaches the other.

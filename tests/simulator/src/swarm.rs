@@ -79,7 +79,7 @@ impl World {
         };
         world.choose_sync(random);
         world.message_us = random.pick(&[0, 0, 0, 200]);
-        world.older_peer = random.chance(20).then(|| random.pick(&[6, 8, 9]));
+        world.older_peer = random.chance(20).then(|| random.pick(&[4, 8, 9]));
         world
     }
 

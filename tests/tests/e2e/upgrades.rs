@@ -107,14 +107,14 @@ fn everything_crosses_the_switch() {
     assert_eq!(net.ok("query upgrade")["protocol"], 5);
 
     let height = number(&net.ok("tx upgrade 6"), "height");
-    // The nodes are not counted, because the follower has this root only at a snapshot height.
     for node in 0..5 {
         net.wait_for_success(&format!("query block {height} --node node{node}"));
     }
-    assert_eq!(
-        net.ok(&format!("verify roots --height {height}"))["agree"],
-        true
-    );
+    let roots = net.ok(&format!("verify roots --height {height}"));
+    let nodes = roots["nodes"].as_array().unwrap().iter();
+    // The follower has this root only if a snapshot falls on the switch.
+    let equal = nodes.filter(|node| node["name"] != "follower" && node["root"] == roots["root"]);
+    assert!(roots["agree"] == true && equal.count() == 5, "{roots}");
     assert_eq!(
         [height - 1, height].map(|h| protocol_of_block(&net, h)),
         [5, 6]

@@ -212,7 +212,7 @@ impl<K: Copy + Ord> Fetcher<K> {
         self.reputations.record(peer, verdict, now);
     }
 
-    /// Ends a request.
+    /// Closes a request. The verdict decides whether its fetch ends, or which peer is asked next.
     pub fn finish(&mut self, id: RequestId, verdict: FetchVerdict, now: Duration) {
         let Some(OpenRequest {
             key,

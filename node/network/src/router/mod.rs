@@ -100,8 +100,7 @@ pub struct Router {
     /// The sorted validators of this height, and those of the next.
     voters: [Vec<Address>; 2],
     links: Links,
-    /// Both follow from the links, which a vote should not have to read: the signers that some
-    /// peer gets, and whether some peer needs gossip.
+    /// The signers that some peer gets. Cached like `gossips`, so that a vote reads no links.
     served: BTreeSet<Address>,
     gossips: bool,
     /// The messages of this height and the next.

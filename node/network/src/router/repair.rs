@@ -16,7 +16,7 @@ use std::{sync::Arc, time::Duration};
 pub(super) const STUCK_AFTER: Duration = Duration::from_millis(250);
 /// The longest time between two requests, also if faulty validators trickle new votes.
 pub(super) const STUCK_PAUSE_MAX: Duration = Duration::from_secs(2);
-/// Both times apply for each such number of validators.
+/// The pauses grow in steps of this many validators: with 100, they are four times as long.
 const VALIDATORS_PER_PAUSE: usize = 32;
 const ASKED_WHEN_STUCK: usize = 2;
 /// After this many requests without an own vote, the chosen relays may be faulty. Other relays

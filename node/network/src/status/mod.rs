@@ -43,8 +43,9 @@ const REQUESTS_MAX: usize = 8;
 const SIGNATURES_MAX: usize = 128;
 /// The same while a node is stalled, and no peer claims to be ahead.
 const STALLED_SIGNATURES: usize = 16;
-/// The chain may only be idle. After the first number of ticks, requests are rarer by the second.
+/// After this many ticks without a block, the chain may only be idle.
 const IDLE_TICKS: u64 = 8;
+/// Requests are then rarer by this factor.
 const IDLE_SLOWDOWN: u64 = 5;
 
 #[derive(Clone, Debug)]

@@ -6,8 +6,8 @@ use arc_malachitebft_core_types::SignedMessage;
 
 /// The last round in which the time until a vote is repeated grows.
 const REBROADCAST_GROWTH_MAX: u32 = 60;
-/// A vote is repeated after five seconds for each such number of validators. Each repeat costs as
-/// much as the round itself, which may only be slow.
+/// The pause before a vote is repeated grows in steps of this many validators: from 5 s to 30 s
+/// with 100. Each repeat costs as much as the round itself, which may only be slow.
 const VALIDATORS_PER_REBROADCAST: usize = 16;
 
 /// The state that the library leaves to its host.
