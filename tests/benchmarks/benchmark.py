@@ -40,7 +40,7 @@ OTHERS = (
     *(budget.cold, cold_attacks.cold_blocks, joins.budget_join, states.jmt, budget.nomt),
 )
 # These scenarios take --rows, and write their tables themselves, even if one row has failed.
-WITH_ROWS = {"release": [*release.ROWS, *links.ROWS], "links": [*links.ROWS], "scale": [*scale.ROWS]}
+WITH_ROWS = {"release": [*release.ROWS, *links.RELEASE_ROWS], "links": [*links.ROWS], "scale": [*scale.ROWS]}
 ROWS = [*release.ROWS, *links.ROWS, *scale.ROWS]
 SCENARIOS: dict[str, Callable[[Settings], Result]] = {one.__name__.replace("_", "-"): one for one in ON_PAGE + OTHERS}
 
@@ -93,7 +93,7 @@ def parser() -> argparse.ArgumentParser:
     add("--chains", type=Path, metavar="DIR", help="keep the prepared chains here, and use them again")
     add = made.add_argument_group(f"options of `links`, whose --rows are {', '.join(links.ROWS)}").add_argument
     add("--logs", type=Path, metavar="DIR", help="keep each run's logs and list of blocks in a new folder below DIR")
-    add("--tcp", default=CONGESTION_CONTROL, metavar="NAME", help="congestion control [default: %(default)s]")
+    add("--tcp", default=CONGESTION_CONTROL, metavar="NAME", help="hosts' congestion control [default: %(default)s]")
     made.add_argument_group(
         f"options of `scale`, whose --rows are {', '.join(scale.ROWS)}",
         "--sizes limits the nodes of the large rows. A row without load settles for --seconds first.",

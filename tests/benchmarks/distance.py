@@ -26,8 +26,8 @@ VALIDATORS = ("paris", "rome", "oslo", "bern")
 P2P_PORT, HTTP_PORT = 26000, 26001
 
 
-def delay(host: Host, congestion_control: str = "cubic") -> None:
-    """Puts a slow wire between a host's address and its cable."""
+def delay(host: Host, congestion_control: str = "cubic", trip_ms: float = ROUND_TRIP_MS, loss: float = 0) -> None:
+    """Puts a slow wire between a host's address and its cable. It drops the share `loss` of the sent packets."""
     # With ARP, the bridge would answer for the address, and packets would go around the wire.
     # CUBIC is the default of Linux; the machine's own choice would change the figures.
     taps = f"""address flush dev eth0
@@ -41,8 +41,8 @@ def delay(host: Host, congestion_control: str = "cubic") -> None:
         route add {ip_interface(f"{host.address}/24").network} dev near congctl {congestion_control}"""
     host.run(["ip", "-batch", "-"], stdin=taps)
     # A round trip passes the wires of two hosts, each in both directions.
-    wire = [sys.executable, "-B", str(Path(__file__).with_name("wire.py")), "far", "near", str(ROUND_TRIP_MS / 4)]
-    host.spawn(wire, log="wire")
+    wire = [sys.executable, "-B", str(Path(__file__).with_name("wire.py")), "far", "near"]
+    host.spawn([*wire, str(trip_ms / 4), str(loss)], log="wire")
     eventually("the wire is connected", lambda: "state forwarding" in host.run("bridge link show dev far".split()))
 
 

@@ -1,27 +1,29 @@
-"""The loads of the scenario `links`. Each starts the validators, and returns the figures of a run."""
+"""The loads of the scenario `links`. Each starts the nodes, and returns the figures of a run."""
 
 import json
 import os
 import re
 import signal
 import subprocess
+import sys
 import time
 from dataclasses import dataclass
 from functools import partial
+from pathlib import Path
 
 from chains import NEVER, Chain
 from distance import delay
 from harness.cluster import ROW_BYTES, SPACE, Cluster, random_rows
-from harness.hosts import Host, second_site
+from harness.hosts import Host, behind_router, second_site
 from harness.program import eventually
 from results import Figures
 from speed import RATE
-from trial import P50, SECONDS, SENT, STALLED, Trial, trial
+from trial import P50, SECONDS, STALLED, Trial, trial
 from writes import Request, signed, submit
 
 from tintype import Operation, Put, SecretKey, Transaction, Transfer
 
-LINK_LIMIT, SENT_PER_TRANSFER = "link limit, transfers/s", "bytes sent a transfer and node"
+LINK_LIMIT, UPLOAD = "link limit, transfers/s", "the other upload, Mbit/s"
 # The time limit of a load with a fixed amount of work.
 LIMIT_SECONDS = 45
 # How long after its load `bench` may take to finish.
@@ -42,20 +44,21 @@ def transfer_bytes(nodes: Cluster) -> int:
     return len(Transaction.sign(key, nodes.status()["chain_id"], 0, NEVER, (Transfer(key.address, 1),)).encoded)
 
 
-def imported(nodes: Cluster, _seconds: int) -> Figures:
-    """`tx import` through one validator, while another account pays through the same one."""
-    nodes.start_validators(uplink_mbit=10)
-    rows = random_rows(IMPORT_ROWS)
-    with trial(nodes, LIMIT_SECONDS) as run:
+def timed_import(nodes: Cluster, row_count: int, limit_seconds: int) -> Figures:
+    """`tx import` through the first validator, while another account pays through the same one."""
+    rows = random_rows(row_count)
+    with trial(nodes, limit_seconds) as run:
 
-        def send() -> tuple[float, int]:
+        def send() -> float:
             run.attempt(lambda: nodes.import_rows(rows))
-            return time.monotonic(), run.sent_bytes()
+            return time.monotonic()
 
         run.begin()
         sending = run.pool.submit(send)
         run.pay_during(sending)
-        ended, sent_bytes = sending.result()
+        ended = sending.result()
+        run.await_followers()
+        sent_bytes = run.sent_bytes()
         run.await_picture()
         nodes.deadline = None
         # Rows that were committed after the import gave up count, too. They only lower the overhead.
@@ -64,17 +67,48 @@ def imported(nodes: Cluster, _seconds: int) -> Figures:
             run.judge(stored == len(rows), f"the chain has {stored} of {len(rows)} rows")
         run.figures[SECONDS] = ended - run.begun
         run.record_gap(ended)
-        run.record_traffic(sent_bytes, stored * ROW_BYTES * (len(nodes.validators) - 1))
+        run.record_traffic(sent_bytes, stored * ROW_BYTES * (len(nodes.first_nodes) - 1))
     return run.figures
 
 
-def begin_bench(run: Trial, seconds: int, uplink_mbit: float | None) -> "subprocess.Popen[str]":
+def imported(nodes: Cluster, _seconds: int, limit_seconds: int = LIMIT_SECONDS) -> Figures:
+    nodes.start_validators(uplink_mbit=10)
+    return timed_import(nodes, IMPORT_ROWS, limit_seconds)
+
+
+def start_upload(sender: Host, receiver: Host, seconds: int) -> "subprocess.Popen[str]":
+    script = [sys.executable, "-B", str(Path(__file__).with_name("upload.py"))]
+    sender.use_congestion_control("cubic")
+    receiver.spawn([*script, "receive", receiver.address, str(seconds)], log="upload")
+    eventually(f"{receiver.name} listens", (receiver.folder / "upload.log").read_text)
+    return sender.spawn([*script, "send", receiver.address, str(seconds)], log="upload")
+
+
+def shared_uplink(nodes: Cluster, _seconds: int) -> Figures:
+    """The importing validator shares a router with a host that uploads as fast as it can."""
+    sender, receiver = nodes.bystanders
+    bottleneck = behind_router([nodes.validators[0], sender])
+    bottleneck.limit(20, buffer_ms=200)
+    nodes.start_validators(uplink_mbit=None)
+    upload = start_upload(sender, receiver, seconds=4 * LIMIT_SECONDS)
+    eventually("the upload has filled the router's buffer", bottleneck.dropped_packets)
+    bytes_before, begun = sender.uplink.sent_bytes(), time.monotonic()
+    figures = timed_import(nodes, 3000, LIMIT_SECONDS)
+    assert upload.poll() is None, "the upload has ended before the import"
+    return figures | {UPLOAD: 8 * (sender.uplink.sent_bytes() - bytes_before) / 1e6 / (time.monotonic() - begun)}
+
+
+def begin_bench(
+    run: Trial, seconds: int, uplink_mbit: float | None, rate: int | None = None
+) -> "subprocess.Popen[str]":
     """Starts `bench` through all validators, and begins the run when the first of them has its load."""
     nodes = run.nodes
     line = f"bench --seconds {seconds} {nodes.options(nodes.validators)}"
-    if uplink_mbit:
+    if rate:
+        line += f" --rate {rate}"
+    elif uplink_mbit:
         # `bench` signs in advance, and more transfers than the links can carry only take time.
-        count = len(nodes.validators)
+        count = len(nodes.first_nodes)
         links_rate = count * uplink_mbit * 1e6 / 8 / ((count - 1) * transfer_bytes(nodes))
         run.figures[LINK_LIMIT] = links_rate
         line += f" --rate-max {round(links_rate + IN_FLIGHT_MAX / seconds)}"
@@ -84,7 +118,9 @@ def begin_bench(run: Trial, seconds: int, uplink_mbit: float | None) -> "subproc
     def is_loaded() -> bool:
         nonlocal last_idle
         asked, status = time.monotonic(), nodes.status()
-        if max(status["mempool"], status["last_block_transactions"]) > FUNDING_TRANSACTIONS_MAX:
+        # At a low rate, neither the mempool nor a single block may ever have that many.
+        committed = sum(block.transactions for block in run.blocks)
+        if max(status["mempool"], status["last_block_transactions"], committed) > FUNDING_TRANSACTIONS_MAX:
             return True
         last_idle = asked
         return False
@@ -119,31 +155,39 @@ def end_bench(run: Trial, bench: "subprocess.Popen[str]") -> int:
     return committed
 
 
-def full_load(nodes: Cluster, seconds: int, uplink_mbit: float | None) -> Figures:
+def transfers(nodes: Cluster, seconds: int, uplink_mbit: float | None, rate: int | None = None) -> Figures:
+    """Without a `rate`, this is full load."""
     size = transfer_bytes(nodes)
     with trial(nodes, seconds + DRAIN_SECONDS) as run:
-        committed = end_bench(run, begin_bench(run, seconds, uplink_mbit))
-        run.record_traffic(run.sent_bytes(), committed * size * (len(nodes.validators) - 1))
-        if committed:
-            run.figures[SENT_PER_TRANSFER] = 1e6 * run.figures[SENT] / committed / len(nodes.validators)
+        committed = end_bench(run, begin_bench(run, seconds, uplink_mbit, rate))
+        run.await_followers()
+        run.record_traffic(run.sent_bytes(), committed * size * (len(nodes.first_nodes) - 1))
+        run.record_validator_traffic(committed)
     return run.figures
 
 
-def equal_uplinks(mbit: float, nodes: Cluster, seconds: int) -> Figures:
+def equal_uplinks(mbit: float, nodes: Cluster, seconds: int, rate: int | None = None) -> Figures:
     nodes.start_validators(uplink_mbit=mbit)
-    return full_load(nodes, seconds, mbit)
+    return transfers(nodes, seconds, mbit, rate)
 
 
 def one_slow_uplink(nodes: Cluster, seconds: int) -> Figures:
     nodes.start_validators(uplink_mbit=None)
     nodes.validators[-1].uplink.limit(2)
-    return full_load(nodes, seconds, uplink_mbit=None)
+    return transfers(nodes, seconds, uplink_mbit=None)
 
 
 def delayed(nodes: Cluster, seconds: int) -> Figures:
     for host in nodes.validators:
         delay(host, nodes.congestion_control)
     return equal_uplinks(10, nodes, seconds)
+
+
+def lossy(nodes: Cluster, seconds: int) -> Figures:
+    for host in nodes.validators:
+        delay(host, nodes.congestion_control, trip_ms=100, loss=0.01)
+    nodes.start_validators(uplink_mbit=None)
+    return transfers(nodes, seconds, uplink_mbit=None)
 
 
 def large_transactions(nodes: Cluster, count: int) -> list[Request]:
@@ -246,7 +290,8 @@ def joining(nodes: Cluster, seconds: int) -> Figures:
         for host in nodes.newcomers:
             nodes.start(host)
         waiting = [run.pool.submit(run.attempt, partial(await_join, run, host)) for host in nodes.newcomers]
-        minimum = end_bench(run, bench) * size * (len(nodes.validators) - 1)
+        committed = end_bench(run, bench)
+        minimum = committed * size * (len(nodes.validators) - 1)
         joins = [join for one in waiting if (join := one.result())]
         for join in joins:
             later = sum(block.transactions for block in run.loaded_blocks() if block.height > join.snapshot_height)
@@ -254,4 +299,5 @@ def joining(nodes: Cluster, seconds: int) -> Figures:
         if len(joins) == len(nodes.newcomers):
             run.figures[SECONDS] = max(join.ready_time for join in joins) - run.begun
         run.record_traffic(run.sent_bytes(), minimum)
+        run.record_validator_traffic(committed)
     return run.figures

@@ -18,11 +18,27 @@ from harness.cluster import Cluster, cluster
 from results import Figures, Result, compared, in_turns, markdown, with_spread
 from settings import OURS, Settings
 from speed import RATE
-from trial import FAILED, GAP, OVERHEAD, P50, PAYMENT_MAX, PICTURE, PICTURE_SECONDS, SECONDS, SENT, STALLED
+from trial import (
+    FAILED,
+    GAP,
+    LAG,
+    OVERHEAD,
+    P50,
+    PAYMENT_MAX,
+    PICTURE,
+    PICTURE_SECONDS,
+    SECONDS,
+    SENT,
+    SENT_PER_TRANSFER,
+    STALLED,
+)
 
 LOAD_SECONDS = 15
 GAP_SECONDS_MAX = 3
-COLUMNS = (RATE, loads.LINK_LIMIT, SECONDS, P50, PAYMENT_MAX, GAP, OVERHEAD, SENT, PICTURE_SECONDS)
+COLUMNS = (
+    *(RATE, loads.LINK_LIMIT, SECONDS, P50, PAYMENT_MAX, GAP, LAG),
+    *(OVERHEAD, SENT, SENT_PER_TRANSFER, PICTURE_SECONDS),
+)
 # The runs of each side, by the name of the row.
 Runs = Mapping[str, Mapping[str, Sequence[Figures]]]
 
@@ -33,9 +49,13 @@ class Row:
     validators: int = 4
     newcomers: int = 0
     genesis_options: str = ""
+    followers: int = 0
+    has_sentries: bool = False
+    bystanders: int = 0
 
 
-ROWS = {
+# The scenario `release` runs only these.
+RELEASE_ROWS = {
     "import": Row(loads.imported),
     "2mbit": Row(partial(loads.equal_uplinks, 2)),
     "10mbit": Row(partial(loads.equal_uplinks, 10)),
@@ -46,6 +66,19 @@ ROWS = {
     "delay": Row(loads.delayed),
     "joiners": Row(loads.joining, newcomers=3, genesis_options="--entries 40000"),
 }
+FURTHER_ROWS = {
+    "followers-2mbit": Row(partial(loads.equal_uplinks, 2), followers=8),
+    # Release 0.1.5 needs more than the usual limit.
+    "followers-import": Row(partial(loads.imported, limit_seconds=90), followers=8),
+    "followers-many": Row(partial(loads.equal_uplinks, 10, rate=100), followers=36),
+    "sentries-2mbit": Row(partial(loads.equal_uplinks, 2), followers=4, has_sentries=True),
+    "sentries-10mbit": Row(partial(loads.equal_uplinks, 10), followers=4, has_sentries=True),
+    "shared-uplink": Row(loads.shared_uplink, bystanders=2),
+    "loss": Row(loads.lossy),
+}
+ROWS = RELEASE_ROWS | FURTHER_ROWS
+# A table of the page never mixes commits, so the rows that `release` leaves out have their own.
+TABLES = {"links": RELEASE_ROWS, "links: further": FURTHER_ROWS}
 
 
 def keep_logs(nodes: Cluster, parent: Path, label: str) -> None:
@@ -56,12 +89,12 @@ def keep_logs(nodes: Cluster, parent: Path, label: str) -> None:
     print(f"\n  the logs are in {folder}", file=sys.stderr)
 
 
-def measure(settings: Settings, name: str, side: str, program: Path) -> Figures:
+def measure(settings: Settings, name: str, row: Row, side: str, program: Path) -> Figures:
     """A run that fails before its load has no figures, so that the other runs are not lost."""
-    row = ROWS[name]
     shape = row.validators, row.newcomers, row.genesis_options
+    further_hosts = row.followers, row.has_sentries, row.bystanders
     try:
-        with cluster(program, *shape, settings.program, settings.congestion_control) as nodes:
+        with cluster(program, *shape, settings.program, settings.congestion_control, *further_hosts) as nodes:
             try:
                 return row.load(nodes, settings.given_seconds or LOAD_SECONDS)
             finally:
@@ -89,13 +122,14 @@ def verdict(runs: Sequence[Figures]) -> str:
     return ", ".join(problems) or "ok"
 
 
+def cell(runs: Sequence[Figures], column: str) -> str:
+    values = [run[column] for run in runs if column in run]
+    return with_spread(median(values) if values else None, values)
+
+
 def table(by_name: Runs, sides: Sequence[str]) -> str:
     """A line for each row and side. With one side, its name is left out."""
     has_sides = len(sides) > 1
-
-    def cell(runs: Sequence[Figures], column: str) -> str:
-        values = [run[column] for run in runs if column in run]
-        return with_spread(median(values) if values else None, values)
 
     def cells(name: str, side: str) -> list[str]:
         runs = by_name[name][side]
@@ -109,15 +143,17 @@ def on_limited_links(settings: Settings, names: Sequence[str], programs: Mapping
     by_name = {}
     for name in names:
         print(f"-- {name}", file=sys.stderr)
-        sides = {side: partial(measure, settings, name, side, program) for side, program in programs.items()}
+        sides = {side: partial(measure, settings, name, ROWS[name], side, programs[side]) for side in programs}
         by_name[name] = in_turns(sides, runs)
     rows = [row | {"measure": f"`{name}`: {row['measure']}"} for name in names for row in compared(by_name[name])]
     failures = [f"`{name}` of {side}" for name in names for side in programs if not all(by_name[name][side])]
     options = settings.row_options(runs)
-    settings.write("links", table(by_name, [OURS]), settings.command("links", options), len(names) < len(ROWS))
+    for section, known in TABLES.items():
+        if part := {name: by_name[name] for name in known if name in by_name}:
+            settings.write(section, table(part, [OURS]), settings.command("links", options), len(part) < len(known))
     return Result(rows, table(by_name, list(programs)), options, failures=failures)
 
 
 def links(settings: Settings) -> Result:
-    """links of 2 to 10 Mbit/s: an import, full load, two sites, a node that lags, and joins (one run)"""
+    """limited, shared and lossy links: imports, full load, joins, followers and sentries (one run)"""
     return on_limited_links(settings, settings.rows or list(ROWS), settings.programs(), settings.runs or 1)

@@ -20,10 +20,10 @@ from chains import LOW_RATE, Chain, stopped_testnet
 from distance import distant, url
 from harness.program import LAST_RELEASE, build
 from joins import loaded_join
-from link_loads import SENT_PER_TRANSFER
 from results import Figures, Result, compared, comparison_table, in_turns, markdown, with_spread
 from settings import LARGE_ENTRIES_MIN, OURS, Settings
 from speed import BLOCK, CEILING, CPU, MEMORY, P50, RATE, REPLICA_CPU, throughput
+from trial import SENT_PER_TRANSFER
 
 RUNS = 2
 TOLERANCE = 0.15
@@ -177,7 +177,7 @@ def release(settings: Settings) -> Result:
     if not settings.baseline and not settings.is_alone:
         programs[LAST_RELEASE] = build(LAST_RELEASE)
     parts = []
-    for known, compare in ((ROWS, on_unlimited_links), (links.ROWS, links.on_limited_links)):
+    for known, compare in ((ROWS, on_unlimited_links), (links.RELEASE_ROWS, links.on_limited_links)):
         if names := [name for name in settings.rows or known if name in known]:
             parts.append(compare(settings, names, programs, runs))
     rows = [row for part in parts for row in part.rows]

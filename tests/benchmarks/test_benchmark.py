@@ -13,13 +13,14 @@ import benchmark
 import links
 import page
 import release
+import scale
 import sizing
 from cometbft import configured
 from flame import folded, shares, shares_across
 from harness.program import binary
 from meter import Counters, under_load
 from results import compared, comparison_table, in_turns, number, sizes_table
-from trial import FAILED, GAP, PICTURE, SECONDS, STALLED, SeenBlock, longest_gap
+from trial import FAILED, GAP, PICTURE, SECONDS, STALLED, SeenBlock, longest_gap, longest_lag
 
 
 def tool(*words):
@@ -128,6 +129,16 @@ class LimitedLinks(unittest.TestCase):
         self.assertEqual(longest_gap(blocks, 10, 30), 15)
         self.assertEqual(longest_gap([], 10, 30), 20)
 
+    def test_a_follower_lags_until_it_has_the_block_or_a_later_one(self):
+        def blocks(*seen):
+            return [SeenBlock(time, height, 0, 1, []) for height, time in seen]
+
+        chain = blocks((1, 10), (2, 11), (3, 12))
+        self.assertEqual(longest_lag(chain, blocks((1, 11), (2, 14), (3, 14)), 30), 3)
+        self.assertEqual(longest_lag(chain, blocks((3, 15)), 30), 5)
+        self.assertEqual(longest_lag(chain, blocks((1, 10)), 30), 19)
+        self.assertEqual(longest_lag(chain, blocks((3, 9)), 30), 0)
+
     def test_a_bad_run_keeps_its_figures_and_is_named(self):
         good = {STALLED: 0, FAILED: 0, PICTURE: 1, SECONDS: 5}
         stalled = good | {STALLED: 1, PICTURE: 0, SECONDS: 45}
@@ -138,8 +149,9 @@ class LimitedLinks(unittest.TestCase):
         self.assertEqual(links.verdict([{}, good]), "**did not start** in 1 of 2")
         self.assertEqual(links.verdict([good | {GAP: 3.1}]), "**gap over 3 s**")
 
-    def test_rows_of_the_release_have_distinct_names(self):
-        self.assertFalse(release.ROWS.keys() & links.ROWS.keys())
+    def test_rows_have_distinct_names(self):
+        names = [*release.ROWS, *links.RELEASE_ROWS, *links.FURTHER_ROWS, *scale.ROWS]
+        self.assertEqual(len(names), len(set(names)))
 
 
 class Page(unittest.TestCase):
@@ -157,7 +169,7 @@ class Page(unittest.TestCase):
         shown = set(re.findall(r"<!-- just benchmark (.*) -->", page.PATH.read_text()))
         run = {name for name, one in benchmark.SCENARIOS.items() if one in benchmark.ON_PAGE}
         separate = {"scale", "cold", "cold-blocks", "build"}
-        self.assertEqual(shown, run | {page.HEAD, "links", "release: hosts"} | separate)
+        self.assertEqual(shown, run | {page.HEAD, *links.TABLES, "release: hosts"} | separate)
 
     def test_one_commit_and_machine_are_named_once(self):
         tables = [("release", self.OLD), ("idle", self.OLD.replace("01-01", "01-02"))]
@@ -197,6 +209,7 @@ class Tool(unittest.TestCase):
             (["links", "--rows", "import,small"], "`links` has no row `small`"),
             (["scale", "--rows", "delay"], "`scale` has no row `delay`"),
             (["release", "--rows", "idle-25"], "`release` has no row `idle-25`"),
+            (["release", "--rows", "loss"], "`release` has no row `loss`"),
             (["--runs", "0"], "`0` is no positive number"),
             (["--baseline", "missing"], "missing is not an executable"),
             (["page"], "needs --cometbft"),

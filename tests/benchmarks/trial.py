@@ -11,14 +11,14 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from itertools import pairwise
 from statistics import median
 from typing import TypeVar
 
 from harness.cluster import Cluster
-from harness.hosts import ENV, curl
+from harness.hosts import ENV, Host, curl
 from results import Figures
 
 T = TypeVar("T")
@@ -27,6 +27,7 @@ T = TypeVar("T")
 STALLED, FAILED, PICTURE = "stalled", "failed", "picture complete"
 SECONDS, GAP, PICTURE_SECONDS = "seconds", "longest gap, s", "picture, s"
 OVERHEAD, SENT = "overhead", "sent, MB"
+LAG, SENT_PER_TRANSFER = "followers' lag, s", "sent a transfer and validator, bytes"
 P50, PAYMENT_MAX = "p50, ms", "slowest payment, ms"
 POLL_SECONDS = 0.2
 PAYMENT_PAUSE_SECONDS = 0.5
@@ -38,7 +39,7 @@ PICTURE_BLOCKS = 32
 
 @dataclass(frozen=True)
 class SeenBlock:
-    # When the first validator announced the block, on the monotonic clock.
+    # When the node announced the block, on the monotonic clock.
     time: float
     height: int
     round: int
@@ -53,11 +54,20 @@ def longest_gap(blocks: Iterable[SeenBlock], begun: float, ended: float) -> floa
     return max(later - earlier for earlier, later in pairwise([begun, *times, ended]))
 
 
+def longest_lag(chain: Iterable[SeenBlock], followed: Sequence[SeenBlock], ended: float) -> float:
+    """The longest time that a follower lacked a block of the chain. A block that it never got counts until `ended`."""
+
+    def arrival(height: int) -> float:
+        return next((block.time for block in followed if block.height >= height), ended)
+
+    return max([0, *(arrival(block.height) - block.time for block in chain)])
+
+
 @contextmanager
-def seen_blocks(nodes: Cluster) -> Iterator[list[SeenBlock]]:
-    """A list that grows with each block of the first validator."""
+def seen_blocks(nodes: Cluster, host: Host) -> Iterator[list[SeenBlock]]:
+    """A list that grows with each block of a node."""
     blocks: list[SeenBlock] = []
-    words = [*curl(None), "--max-time", "0", "--no-buffer", f"{nodes.url(nodes.validators[0])}/v1/events"]
+    words = [*curl(None), "--max-time", "0", "--no-buffer", f"{nodes.url(host)}/v1/events"]
 
     def read(lines: Iterable[str]) -> None:
         for line in lines:
@@ -78,13 +88,20 @@ def seen_blocks(nodes: Cluster) -> Iterator[list[SeenBlock]]:
             reader.join()
 
 
+def validator_bytes(nodes: Cluster) -> int:
+    return sum(host.uplink.sent_bytes() for host in nodes.validators)
+
+
 @dataclass
 class Trial:
     nodes: Cluster
+    # The first validator's blocks stand for the chain.
     blocks: list[SeenBlock]
+    blocks_by_follower: list[list[SeenBlock]]
     pool: ThreadPoolExecutor
     limit_seconds: float
     _bytes_before: int
+    _validator_bytes_before: int
     figures: Figures = field(default_factory=lambda: {STALLED: 0, FAILED: 0, PICTURE: 0})
     begun: float = field(default_factory=time.monotonic)
     _picture: "Future[None] | None" = None
@@ -136,6 +153,24 @@ class Trial:
         if minimum_bytes:
             self.figures[OVERHEAD] = sent_bytes / minimum_bytes
 
+    def record_validator_traffic(self, transfers: int) -> None:
+        sent_bytes = validator_bytes(self.nodes) - self._validator_bytes_before
+        if transfers:
+            self.figures[SENT_PER_TRANSFER] = sent_bytes / transfers / len(self.nodes.validators)
+
+    def await_followers(self) -> None:
+        """Records the lag. Call it before counting bytes, because a follower that is behind has saved some."""
+        if not self.blocks_by_follower:
+            return
+        height = max((block.height for block in self.loaded_blocks()), default=0)
+
+        def have_load() -> bool:
+            return all(followed and followed[-1].height >= height for followed in self.blocks_by_follower)
+
+        self.attempt(lambda: self.until(f"all followers have block {height}", have_load))
+        chain, ended = [block for block in self.blocks if block.time > self.begun], time.monotonic()
+        self.figures[LAG] = max(longest_lag(chain, followed, ended) for followed in self.blocks_by_follower)
+
     def record_gap(self, ended: float) -> None:
         self.figures[GAP] = longest_gap(self.blocks, self.begun, ended)
 
@@ -184,8 +219,10 @@ class Trial:
 @contextmanager
 def trial(nodes: Cluster, limit_seconds: float) -> Iterator[Trial]:
     """Bytes count from here on. The figures are complete after the `with` block, which waits for the picture."""
-    with seen_blocks(nodes) as blocks, ThreadPoolExecutor() as pool:
-        run = Trial(nodes, blocks, pool, limit_seconds, nodes.sent_bytes())
+    with ExitStack() as streams, ThreadPoolExecutor() as pool:
+        watched = nodes.validators[0], *nodes.followers
+        blocks, *by_follower = (streams.enter_context(seen_blocks(nodes, host)) for host in watched)
+        run = Trial(nodes, blocks, by_follower, pool, limit_seconds, nodes.sent_bytes(), validator_bytes(nodes))
         try:
             yield run
             run.await_picture()

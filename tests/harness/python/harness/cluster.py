@@ -19,6 +19,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from functools import partial
+from itertools import islice
 from pathlib import Path
 from typing import Any
 
@@ -46,8 +47,14 @@ class Cluster:
     client_binary: Path
     client: Host
     validators: list[Host]
+    # Hosts whose nodes are no validators, and start with the validators.
+    followers: list[Host]
     # Hosts whose nodes are no validators, and start only with `start`.
     newcomers: list[Host]
+    # Hosts without a node.
+    bystanders: list[Host]
+    # Whether each validator reaches only one node: the follower with the same index.
+    has_sentries: bool
     congestion_control: str
     # On the monotonic clock. A command that runs then is killed, and raises `TimeoutError`.
     deadline: float | None = None
@@ -66,6 +73,20 @@ class Cluster:
             raise TimeoutError(f"`{line}` has not finished in time")
         assert done.returncode == 0, f"`{line}` exited with {done.returncode}: {done.stdout.decode():.600}"
         return json.loads(done.stdout)
+
+    @property
+    def first_nodes(self) -> list[Host]:
+        """The nodes that run from the first block on."""
+        return [*self.validators, *self.followers]
+
+    def reachable_from(self, host: Host) -> list[Host]:
+        """The other `first_nodes` that no firewall hides from this host."""
+        if not self.has_sentries:
+            return [other for other in self.first_nodes if other != host]
+        if host in self.validators:
+            return [self.followers[self.validators.index(host)]]
+        own = [validator for validator in self.validators if host in self.reachable_from(validator)]
+        return [*own, *(other for other in self.followers if other != host)]
 
     def options(self, hosts: Sequence[Host]) -> str:
         """The options with which a command on `client` finds its keys and these nodes."""
@@ -89,22 +110,22 @@ class Cluster:
         host.stop(self._processes.pop(host.name))
 
     def start_validators(self, uplink_mbit: float | None) -> None:
-        """Returns when all validators are connected and ready, and `SPACE` exists."""
-        for host in self.validators:
+        """Starts the followers, too. Returns when all are ready and fully connected, and `SPACE` exists."""
+        for host in self.first_nodes:
             host.uplink.limit(uplink_mbit)
             self.start(host)
 
         def is_connected(host: Host) -> bool:
             status = self.status(host)
-            return bool(status["ready"] and status["peers"] == len(self.validators) - 1)
+            return bool(status["ready"] and status["peers"] == len(self.reachable_from(host)))
 
-        for host in self.validators:
+        for host in self.first_nodes:
             eventually(f"{host.name} is ready and connected", partial(is_connected, host))
         self(f"tx space create {SPACE}")
 
     def sent_bytes(self) -> int:
         """The sum over the uplinks of all nodes."""
-        return sum(host.uplink.sent_bytes() for host in (*self.validators, *self.newcomers))
+        return sum(host.uplink.sent_bytes() for host in (*self.first_nodes, *self.newcomers))
 
     def import_rows(self, rows: Mapping[str, str]) -> Any:
         """Runs `tx import` through the first validator."""
@@ -129,16 +150,25 @@ def random_rows(count: int) -> dict[str, str]:
 
 
 def create_nodes(program: Program, nodes: Cluster, genesis_options: str) -> None:
-    for host in (*nodes.validators, *nodes.newcomers):
-        peers = " ".join(f"--peer {peer.address}:{P2P_PORT}" for peer in nodes.validators if peer != host)
+    for host in (*nodes.first_nodes, *nodes.newcomers):
+        # Sentries are given each other's addresses. Other followers discover each other.
+        known = [peer for peer in nodes.reachable_from(host) if nodes.has_sentries or peer in nodes.validators]
+        peers = " ".join(f"--peer {peer.address}:{P2P_PORT}" for peer in known)
         listen = f"--listen {host.address}:{P2P_PORT} --http {host.client_address}:{HTTP_PORT}"
         program(f"init --dir {host.folder}/node --name {host.name} {listen} {peers}")
     addresses = {name: program(f"keys add {name} --dir .")["address"] for name in BALANCES}
     accounts = " ".join(f"--account {name}={addresses[name]}={balance}" for name, balance in BALANCES.items())
     folders = " ".join(f"{host.folder}/node" for host in nodes.validators)
     program(f"genesis {folders} {accounts} {genesis_options}")
-    for host in nodes.newcomers:
+    for host in (*nodes.followers, *nodes.newcomers):
         shutil.copy(program.folder / "genesis.json", host.folder / "node")
+
+
+def hide_validators(nodes: Cluster) -> None:
+    for host in nodes.validators:
+        host.program(nodes.binary).configure("node", "[p2p]", "[p2p]\ndiscovery = false")
+        allowed = [host, *nodes.reachable_from(host)]
+        host.block(other for other in (*nodes.first_nodes, *nodes.newcomers) if other not in allowed)
 
 
 @contextmanager
@@ -149,15 +179,31 @@ def cluster(
     genesis_options: str = "",
     client_binary: Path | None = None,
     congestion_control: str = CONGESTION_CONTROL,
+    followers: int = 0,
+    has_sentries: bool = False,
+    bystanders: int = 0,
 ) -> Iterator[Cluster]:
     """Creates the nodes of a new chain, and starts none of them."""
-    names = [f"node{number}" for number in range(validators + newcomers)]
+    assert not has_sentries or followers >= validators, "each validator needs a follower as its sentry"
+    names = [f"node{number}" for number in range(validators + followers + newcomers)]
+    names += [f"bystander{number}" for number in range(bystanders)]
     with network([*names, "client"], client_links=True) as (*hosts, client):
         for host in hosts:
             host.use_congestion_control(congestion_control)
             host.uplink.limit(None)
+        unused = iter(hosts)
         nodes = Cluster(
-            binary, client_binary or binary, client, hosts[:validators], hosts[validators:], congestion_control
+            binary,
+            client_binary or binary,
+            client,
+            validators=list(islice(unused, validators)),
+            followers=list(islice(unused, followers)),
+            newcomers=list(islice(unused, newcomers)),
+            bystanders=list(unused),
+            has_sentries=has_sentries,
+            congestion_control=congestion_control,
         )
         create_nodes(client.program(binary), nodes, genesis_options)
+        if has_sentries:
+            hide_validators(nodes)
         yield nodes

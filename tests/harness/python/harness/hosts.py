@@ -12,8 +12,9 @@ the machine, unless `own_system` is set. The namespaces have no names, and each 
 as a pipe from this process. So nothing stays behind, even if the test is killed.
 
 Links are unlimited until a test limits them, as with `paris.uplink.limit(10)`. `second_site` puts
-some hosts behind a shared link. With `client_links`, each host has a second cable to a second
-bridge, so that the requests of clients neither wait on a limited link nor count as its traffic.
+some hosts behind a shared link, and `behind_router` behind a router. With `client_links`, each host
+has a second cable to a second bridge, so that the requests of clients neither wait on a limited
+link nor count as its traffic.
 
 Without root, the hosts are in a user namespace. Then there is only one user, and no `own_system`.
 """
@@ -25,10 +26,11 @@ import signal
 import subprocess
 import sys
 import tempfile
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
 
 from harness.program import TIMEOUT_SECONDS, Program, eventually, logs_on_failure
 
@@ -90,9 +92,9 @@ class Link:
     _enter: list[str]
     _device: str
 
-    def limit(self, mbit_per_second: float | None) -> None:
-        """Sets the rate, and drops packets that would wait over 50 ms. `None` only counts bytes."""
-        queue = f"tbf rate {mbit_per_second}mbit burst 32k latency 50ms" if mbit_per_second else "pfifo"
+    def limit(self, mbit_per_second: float | None, buffer_ms: int = 50) -> None:
+        """Sets the rate, and drops packets that would wait over `buffer_ms`. `None` only counts bytes."""
+        queue = f"tbf rate {mbit_per_second}mbit burst 32k latency {buffer_ms}ms" if mbit_per_second else "pfifo"
         checked([*self._enter, "tc", "qdisc", "replace", "dev", self._device, "root", *queue.split()])
 
     def cut(self) -> None:
@@ -102,10 +104,16 @@ class Link:
     def sent_bytes(self) -> int:
         """The bytes that have passed since the first `limit`, with the headers of all packets."""
         # The device's own counter sees up to 64 KB of TCP segments as one packet with one header.
+        return int(self._queue()["bytes"])
+
+    def dropped_packets(self) -> int:
+        return int(self._queue()["drops"])
+
+    def _queue(self) -> Any:
         show = ["tc", "-json", "-statistics", "qdisc", "show", "dev", self._device]
         [queue] = json.loads(checked([*self._enter, *show]))
         assert queue["kind"] != "noqueue", f"{self._device} counts no bytes: call `limit` first"
-        return int(queue["bytes"])
+        return queue
 
 
 @dataclass
@@ -148,6 +156,10 @@ class Host:
     def use_congestion_control(self, name: str) -> None:
         """Chooses TCP's algorithm for `address`. A host otherwise inherits that of the machine."""
         self.run(["ip", "route", "change", "192.0.2.0/24", "dev", "eth0", "congctl", name])
+
+    def block(self, others: Iterable["Host"]) -> None:
+        """Like a firewall, lets no connection be made between `address` and these hosts, in either direction."""
+        self.run(["ip", "-batch", "-"], stdin="".join(f"route add prohibit {other.address}\n" for other in others))
 
     def boot(self) -> None:
         """Starts a host that is off, at the first site. It has its files and addresses, and no process or limit."""
@@ -270,6 +282,27 @@ def second_site(hosts: Sequence[Host]) -> tuple[Link, Link]:
     ]
     checked([*switch, "ip", "-batch", "-"], "\n".join(lines))
     return Link(switch, "to-site"), Link(switch, "from-site")
+
+
+def behind_router(hosts: Sequence[Host]) -> Link:
+    """Moves running hosts behind a router, before they have sent anything. Returns its uplink. Only IPv4 passes.
+
+    A packet in the queue of a host or a bridge still counts against its socket, so Linux holds the
+    sender back before that queue fills (TCP Small Queues). Only a routed packet fills a buffer.
+    """
+    switch = hosts[0]._switch
+    lines = [
+        "link add inside up type bridge",
+        "address add 192.0.2.254/24 dev bridge0",
+        "address add 192.0.2.253/32 dev inside",
+        *(f"link set host{host.number} master inside" for host in hosts),
+        *(f"route add {host.address} dev inside" for host in hosts),
+    ]
+    checked([*switch, "ip", "-batch", "-"], "\n".join(lines))
+    # With proxy ARP, all hosts keep their addresses and routes.
+    for setting in ("ip_forward", "conf/all/proxy_arp"):
+        checked([*switch, "tee", f"/proc/sys/net/ipv4/{setting}"], "1")
+    return Link(switch, "bridge0")
 
 
 @contextmanager
