@@ -19,6 +19,7 @@ import cold_attacks
 import cometbft
 import distance
 import flame
+import followers
 import joins
 import links
 import page
@@ -36,7 +37,7 @@ ON_PAGE = (
     *(cometbft.cometbft, speed.features, states.starts, joins.joins),
 )
 OTHERS = (
-    *(links.links, scale.scale, speed.transfers, flame.flame, builds.build),
+    *(links.links, followers.followers, scale.scale, speed.transfers, flame.flame, builds.build),
     *(budget.cold, cold_attacks.cold_blocks, joins.budget_join, states.jmt, budget.nomt),
 )
 # These scenarios take --rows, and write their tables themselves, even if one row has failed.
@@ -59,7 +60,7 @@ def count(text: str) -> int:
 
 
 def counts(text: str) -> list[int]:
-    return sorted(set(map(count, text.split(","))))
+    return sorted({0 if word == "0" else count(word) for word in text.split(",")})
 
 
 def rows(text: str) -> list[str]:
@@ -94,6 +95,11 @@ def parser() -> argparse.ArgumentParser:
     add = made.add_argument_group(f"options of `links`, whose --rows are {', '.join(links.ROWS)}").add_argument
     add("--logs", type=Path, metavar="DIR", help="keep each run's logs and list of blocks in a new folder below DIR")
     add("--tcp", default=CONGESTION_CONTROL, metavar="NAME", help="hosts' congestion control [default: %(default)s]")
+    made.add_argument_group(
+        "options of `followers`",
+        f"--sizes gives the numbers of real followers [default: {','.join(map(str, followers.REAL))}]. "
+        f"--logs and --tcp apply, too. {followers.SIMULATOR} may name a built `simulate`.",
+    )
     made.add_argument_group(
         f"options of `scale`, whose --rows are {', '.join(scale.ROWS)}",
         "--sizes limits the nodes of the large rows. A row without load settles for --seconds first.",
@@ -131,6 +137,8 @@ def main() -> int:
         given.runs = given.runs or 1
     if unknown := [name for name in names if name not in SCENARIOS]:
         command.error(f"there is no scenario `{unknown[0]}`; choose from {', '.join(SCENARIOS)}")
+    if 0 in (given.sizes or ()) and set(names) != {"followers"}:
+        command.error("only `followers` takes a size of 0")
     if given.write and (given.baseline or given.baseline_commit):
         command.error("--write takes no baseline: the page describes one binary")
     if given.alone and (given.baseline or given.baseline_commit):

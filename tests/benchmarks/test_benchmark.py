@@ -2,16 +2,23 @@
 
 import io
 import json
+import os
 import re
 import subprocess
 import sys
+import tempfile
 import unittest
-from contextlib import redirect_stderr
+from contextlib import redirect_stderr, redirect_stdout
 from functools import partial
+from pathlib import Path
+from unittest.mock import patch
+from xml.etree import ElementTree
 
 import benchmark
+import followers
 import links
 import page
+import plot
 import release
 import scale
 import sizing
@@ -154,6 +161,43 @@ class LimitedLinks(unittest.TestCase):
         self.assertEqual(len(names), len(set(names)))
 
 
+class Followers(unittest.TestCase):
+    SIMULATOR = """#!/bin/sh
+        for n in $(echo "$2" | tr , ' '); do
+          echo '{"followers": '$n', "transfers_per_second": 8, "validator_bytes_per_transfer": 7, "lag_ms_max": 900}'
+        done"""
+
+    def test_an_axis_ends_at_a_round_number(self):
+        steps = [plot.tick_step(highest) for highest in (0, 270, 1000, 1180)]
+        self.assertEqual(steps, [1, 100, 200, 500])
+
+    def test_a_size_without_a_rate_has_no_point(self):
+        runs = {0: [{release.RATE: rate} for rate in (1, 2, 9)], 8: [{}]}
+        self.assertEqual(followers.points(runs, release.RATE), [(4, 2)])
+
+    def test_the_page_gets_a_table_and_a_plot_of_both_series(self):
+        with tempfile.TemporaryDirectory() as temporary:
+            folder = Path(temporary)
+            (folder / "plots").mkdir()
+            (copy := folder / "benchmarks.md").write_text(page.PATH.read_text())
+            (simulator := folder / "simulate").write_text(self.SIMULATOR)
+            simulator.chmod(0o755)
+            words = ["benchmark", "followers", "--program", str(binary()), "--sizes", "0,2", "--seconds", "1"]
+            with (
+                patch.object(page, "PATH", copy),
+                patch.object(sys, "argv", [*words, "--write"]),
+                patch.dict(os.environ, {followers.SIMULATOR: str(simulator)}),
+                redirect_stdout(io.StringIO()),
+            ):
+                self.assertEqual(benchmark.main(), 0)
+            written = page.section(copy.read_text(), "followers")[1]
+            self.assertIn("| real | 2 | 6 |", written)
+            self.assertIn("| simulated | 200 | 204 | - | 8 | 7 | 0.9 |", written)
+            [link] = re.findall(r"!\[.*\]\((.*)\)", written)
+            lines = ElementTree.parse(folder / link).findall(".//{*}polyline")
+            self.assertEqual([len(line.get("points").split()) for line in lines], [2, 7, 2, 7])
+
+
 class Page(unittest.TestCase):
     EMPTY = "".join(f"<!-- just benchmark {name} -->\n<!-- end -->\n" for name in ("page", "release", "idle"))
     OLD = "Measured on 2026-01-01 at commit `a`, on a machine."
@@ -168,7 +212,7 @@ class Page(unittest.TestCase):
     def test_one_command_writes_all_tables_except_the_separate_runs(self):
         shown = set(re.findall(r"<!-- just benchmark (.*) -->", page.PATH.read_text()))
         run = {name for name, one in benchmark.SCENARIOS.items() if one in benchmark.ON_PAGE}
-        separate = {"scale", "cold", "cold-blocks", "build"}
+        separate = {"scale", "followers", "cold", "cold-blocks", "build"}
         self.assertEqual(shown, run | {page.HEAD, *links.TABLES, "release: hosts"} | separate)
 
     def test_one_commit_and_machine_are_named_once(self):
@@ -210,6 +254,7 @@ class Tool(unittest.TestCase):
             (["scale", "--rows", "delay"], "`scale` has no row `delay`"),
             (["release", "--rows", "idle-25"], "`release` has no row `idle-25`"),
             (["release", "--rows", "loss"], "`release` has no row `loss`"),
+            (["scale", "--sizes", "0,4"], "only `followers` takes a size of 0"),
             (["--runs", "0"], "`0` is no positive number"),
             (["--baseline", "missing"], "missing is not an executable"),
             (["page"], "needs --cometbft"),
