@@ -1,4 +1,4 @@
-"""Upgrades four validators of a release under load, closes their network, and checks that nothing is lost."""
+"""Upgrades a release's validators and followers under load, closes their network, and checks that nothing is lost."""
 
 import argparse
 import shutil
@@ -17,6 +17,13 @@ from tintype import SecretKey
 # The protocol with which each release begins a chain.
 PROTOCOLS = {"1807688": 5, "d95cb58": 9, "c937a96": 10, "672a7a2": 11, "82478d4": 11}
 VALIDATORS = ("paris", "rome", "oslo", "bern")
+# `RELAY` is given the validators' addresses, and `OUTPOST` only that of `RELAY`.
+FOLLOWERS = RELAY, OUTPOST = "lyon", "nice"
+NODES = (*VALIDATORS, *FOLLOWERS)
+# An old follower relays between new nodes for a while, and the new one then has an old validator.
+UPGRADE_ORDER = ("paris", OUTPOST, "rome", "oslo", RELAY, "bern")
+# These releases lack the setting `p2p.discovery`.
+WITHOUT_DISCOVERY_SETTING = ("1807688", "d95cb58")
 # Commands in the sandbox's folder ask all nodes that are directly in it.
 STRANGER, VISITOR = "outside/quito", "outside/accra"
 
@@ -34,27 +41,33 @@ class Network:
         assert self.old_protocol <= self.new_protocol, f"{new.binary} has an older protocol than {release}"
         self.first_port = new.reserve_ports()
         self.processes: dict[str, subprocess.Popen[str]] = {}
+        self.is_outpost_hidden = release not in WITHOUT_DISCOVERY_SETTING
         old = self.old
-        step(f"start four validators of {release}")
-        for index, name in enumerate(VALIDATORS):
+        step(f"start four validators and two followers of {release}")
+        for index, name in enumerate(NODES):
             self.init(old, name, index)
-        payee, *clients = (old(f"keys add client{index} --dir clients") for index in range(5))
+        payee, *clients = (old(f"keys add client{index} --dir clients") for index in range(1 + len(NODES)))
         accounts = " ".join("--account {name}={address}=100000000".format(**client) for client in clients)
         old(f"genesis {' '.join(VALIDATORS)} {accounts} --snapshot-interval 50")
-        for name in VALIDATORS:
+        for name in FOLLOWERS:
+            old.write(f"{name}/genesis.json", old.read("genesis.json"))
+        if self.is_outpost_hidden:
+            old.configure(OUTPOST, "[p2p]", "[p2p]\ndiscovery = false")
+        for name in NODES:
             self.processes[name] = old.start_node(name)
-        for name in VALIDATORS:
-            self.wait_until_voting(name)
+        for name in NODES:
+            self.wait_until_working(name)
         assert self.protocol_at(1) == self.old_protocol, f"{old_binary} is not the program of {release}"
         keys = [SecretKey.load(new.folder / "clients/keys" / client["name"]) for client in clients]
-        self.load = Load(keys, [old.url(name) for name in VALIDATORS], payee["address"])
+        self.load = Load(keys, [old.url(name) for name in NODES], payee["address"])
         new.cleanup.callback(self.load.abort)
         self.load.advance()
         self.first_height = self.height()
 
     def init(self, program: Program, name: str, index: int) -> None:
         port = self.first_port + 2 * index
-        others = (self.first_port + 2 * other for other in range(len(VALIDATORS)) if other != index)
+        known = [RELAY] if name == OUTPOST else VALIDATORS
+        others = (self.first_port + 2 * NODES.index(other) for other in known if other != name)
         peers = " ".join(f"--peer /ip4/127.0.0.1/tcp/{other}" for other in others)
         program(f"init --dir {name} --listen /ip4/127.0.0.1/tcp/{port} --http 127.0.0.1:{port + 1} {peers}")
 
@@ -65,20 +78,24 @@ class Network:
         self.new.reach("paris", height)
         return fetch(f"{self.new.url('paris')}/v1/light/{height}")["header"]["protocol_version"]
 
-    def wait_until_voting(self, name: str) -> None:
+    def wait_until_working(self, name: str) -> None:
         self.new.reach(name, self.height() + 1)
-        eventually(f"{name} votes", lambda: (status := self.new.status(name))["ready"] and status["voting"])
+        eventually(f"{name} is ready", lambda: self.new.status(name)["ready"])
+        if name in VALIDATORS:
+            eventually(f"{name} votes", lambda: self.new.status(name)["voting"])
+        if name == OUTPOST and self.is_outpost_hidden:
+            assert self.new.status(name)["peers"] == 1, f"{name} has other peers than {RELAY}"
 
     def age_of(self, program: Program) -> str:
         return "new" if program is self.new else "old"
 
     def restart(self, name: str, program: Program) -> None:
-        """The chain must go on meanwhile, which needs the votes of all three other validators."""
+        """The chain must go on meanwhile, which without a validator needs the votes of all three others."""
         step(f"restart {name} with the {self.age_of(program)} binary")
         stop(self.processes.pop(name))
         self.load.advance()
         self.processes[name] = program.start_node(name)
-        self.wait_until_voting(name)
+        self.wait_until_working(name)
         self.load.advance()
 
     def wait_until_reported(self, node: str, old: set[str], approved: set[str]) -> None:
@@ -132,6 +149,10 @@ class Network:
             self.load.advance()
         return answers
 
+    def add_members(self, *names: str) -> None:
+        for name in names:
+            self.change_network(f"member add {self.key(name).public_key_bech32}")
+
     def close(self, cut_off: list[str], too_old: list[str]) -> int:
         """Each approval must name these nodes. Returns the height of the last one."""
         answers = self.change_network("network private")
@@ -174,8 +195,8 @@ class Network:
 
 
 def one_by_one(network: Network) -> None:
-    """Replace the validators one by one, take two back, and switch"""
-    for name in VALIDATORS:
+    """Replace the nodes one by one, take two back, and switch"""
+    for name in UPGRADE_ORDER:
         network.restart(name, network.new)
     network.restart("rome", network.old)
     network.wait_until_reported("paris", old={"rome"}, approved=set())
@@ -202,13 +223,14 @@ def one_by_one(network: Network) -> None:
     refused = network.old("node --dir oslo", 1)
     assert "needs-a-newer-program" in refused["error"]["message"], refused
     network.processes["oslo"] = network.new.start_node("oslo")
-    network.wait_until_voting("oslo")
+    network.wait_until_working("oslo")
 
 
 def left_behind(network: Network) -> None:
     """Force the switch while one validator has the old binary"""
-    for name in VALIDATORS[:3]:
-        network.restart(name, network.new)
+    for name in UPGRADE_ORDER:
+        if name != "bern":
+            network.restart(name, network.new)
     network.assert_refused("paris", "unsupported_protocol")
     network.approve("paris", "pending", "--force")
     network.approve("rome", "pending", "--force")
@@ -217,6 +239,7 @@ def left_behind(network: Network) -> None:
     network.new.reach("paris", switch + 60)
     assert network.old.status("bern")["height"] < switch, "the old binary accepted a block of the new protocol"
     if network.old_protocol == PROTOCOLS["d95cb58"]:
+        network.add_members(*FOLLOWERS)
         network.close(cut_off=[], too_old=["bern"])
     network.restart("bern", network.new)
     # While rome is down, every block needs the vote of bern.
@@ -224,8 +247,8 @@ def left_behind(network: Network) -> None:
 
 
 def switch_last(network: Network) -> None:
-    """Replace the validators one by one, take one back, join a node before the switch, and close the network"""
-    for name in VALIDATORS:
+    """Replace the nodes one by one, take one back, join a node before the switch, and close the network"""
+    for name in UPGRADE_ORDER:
         network.restart(name, network.new)
     network.restart("rome", network.old)
     # While bern is down, the old binary must vote from a folder that the new one has written.
@@ -239,11 +262,13 @@ def switch_last(network: Network) -> None:
 
 
 def without_a_switch(network: Network) -> None:
-    """Replace the validators one by one, take one back, join nodes of both binaries, and close the mixed network"""
+    """Replace the nodes one by one, take two back, join nodes of both binaries, and close the mixed network"""
     # Only old nodes serve this snapshot.
     network.join("lima", network.height())
-    for name in VALIDATORS:
+    for name in UPGRADE_ORDER:
         network.restart(name, network.new)
+    # An old follower now depends on a new one.
+    network.restart(OUTPOST, network.old)
     network.assert_refused("paris", "nothing_to_change")
     # Only new nodes serve this one.
     network.join(VISITOR, network.height(), network.old)
@@ -255,11 +280,12 @@ def without_a_switch(network: Network) -> None:
 
 
 def close_network(network: Network, switch: int) -> None:
-    """`lima` becomes a member. Another node that has followed the chain does not."""
+    """`lima` and the followers become members. Another node that has followed the chain does not."""
     network.join(STRANGER, switch)
     stranger = network.processes.pop(STRANGER)
-    network.change_network(f"member add {network.key('lima').public_key_bech32}")
-    eventually("all nodes are its peers", lambda: network.new.status(STRANGER)["peers"] == len(network.processes))
+    network.add_members("lima", *FOLLOWERS)
+    visible = len(network.processes) - network.is_outpost_hidden
+    eventually("all nodes that it can find are its peers", lambda: network.new.status(STRANGER)["peers"] == visible)
     closed = network.close(cut_off=[STRANGER], too_old=[])
     # Its connections end a moment after that block, and blocks can pass until then.
     eventually("its connections end", lambda: network.new.status(STRANGER)["peers"] == 0)
