@@ -68,6 +68,7 @@ class World:
             rows.append({"address": key["address"], "balance": 10**7})
         options += ["--accounts-file", write_sheet(self.new_folder("accounts"), rows, random).name]
         options += ["--private"] if protocol >= 10 and random.random() < 0.6 else []
+        options += random.choice(([], [], ["--followers", 1 if validators > 1 else 2]))
         succeed(program, "testnet", "--detach", *options, "--base-port", program.reserve_ports(), "--dir", home)
         self.note(" ".join(map(str, ("testnet", *options))))
         for name in PEOPLE[3:]:

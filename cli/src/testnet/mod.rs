@@ -162,6 +162,14 @@ impl Testnet {
         Ok(members)
     }
 
+    /// The nodes that are not validators of the genesis.
+    pub fn followers(&self) -> Result<Vec<Member>> {
+        let validators = self.genesis()?.validators;
+        let mut members = self.members()?;
+        members.retain(|member| validators.iter().all(|one| one.name != member.name));
+        Ok(members)
+    }
+
     pub fn member(&self, name: &str) -> Result<Member> {
         let members = self.members()?;
         let names: Vec<String> = members.iter().map(|m| m.name.clone()).collect();

@@ -135,3 +135,29 @@ fn a_resumed_testnet_answers_as_soon_as_its_command_returns() {
     assert!(nodes.iter().any(|node| node["ready"] == true), "{up}");
     net.transfer("alice", "bob", 1);
 }
+
+#[test]
+fn followers_start_with_a_new_testnet() {
+    let options = "--validators 1 --followers 2 --private";
+    let net = Testnet::up_with(options);
+    for name in ["node1", "node2"] {
+        let node = net.node(name);
+        assert!(
+            node["ready"] == true && node["validator"] == false,
+            "{node}"
+        );
+        // A follower needs an account to report its pending transactions.
+        net.ok(&format!("query account {name}"));
+        net.wait_for_node(name, "connected to both others", |node| node["peers"] == 2);
+    }
+    net.ok("testnet down");
+    let other = net.fails("testnet --followers 3", 1, "other_testnet");
+    let message = text(&other["error"], "message");
+    assert!(message.ends_with("has 2 followers, not 3"), "{message}");
+    assert_eq!(
+        net.run("testnet --fresh --followers 101").exit_code,
+        Some(2)
+    );
+    net.ok(&format!("testnet up --detach {options}"));
+    assert_eq!(net.processes().len(), 3);
+}

@@ -42,6 +42,8 @@ const FOLLOW_TIMEOUT_S: u64 = 600;
 const POLL_INTERVAL: Duration = Duration::from_millis(40);
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 const ACCOUNT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Below the default limit of 64 operations.
+const ACCOUNTS_PER_TRANSACTION: usize = 50;
 const APPROVAL_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Clone, Debug, Args)]
@@ -117,7 +119,7 @@ pub fn run(context: &Context, args: &AddArgs) -> Result {
     if args.validator {
         make_validator(context, &member, &others)?;
     } else {
-        create_account(context, &member, &others);
+        create_accounts(context, std::slice::from_ref(&member), &others);
     }
     show_synced(context, &testnet, &member.name)
 }
@@ -283,13 +285,19 @@ fn highest(nodes: &[Client]) -> Option<Height> {
     heights.into_iter().flatten().max()
 }
 
-/// Gives the node's key an account, so that it can report its waiting transactions. Also requests a snapshot: from the first report on, pictures
+/// Gives each node's key an account, so that it can report its waiting transactions. Also requests a snapshot: from the first report on, pictures
 /// name the node if it does not report. A testnet without a faucet does without this.
-fn create_account(context: &Context, member: &Member, others: &[Client]) {
-    let key = member.dir.key();
-    if let (Some(client), Ok(key)) = (best_client(others.to_vec()), key) {
-        let (to, amount) = (key.address(), Amount(0));
-        let operations = [Operation::Transfer { to, amount }, Operation::TakeSnapshot];
+pub(super) fn create_accounts(context: &Context, members: &[Member], others: &[Client]) {
+    let Some(client) = best_client(others.to_vec()) else {
+        return;
+    };
+    for some in members.chunks(ACCOUNTS_PER_TRANSACTION) {
+        let keys = some.iter().flat_map(|member| member.dir.key());
+        let transfers = keys.map(|key| Operation::Transfer {
+            to: key.address(),
+            amount: Amount(0),
+        });
+        let operations = Vec::from_iter(transfers.chain([Operation::TakeSnapshot]));
         let _ = fund::send_as_faucet(context, &client, &operations, Some(ACCOUNT_TIMEOUT));
     }
 }

@@ -4,6 +4,7 @@ mod add;
 mod diverge;
 mod down;
 mod faults;
+mod followers;
 mod fund;
 mod logs;
 mod node_control;

@@ -44,6 +44,9 @@ pub struct UpArgs {
     /// Number of validators in a new testnet [default: 4]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=100))]
     pub validators: Option<u16>,
+    /// Number of nodes that do not vote in a new testnet, named after the validators; at most 100 [default: 0]
+    #[arg(long, value_name = "N")]
+    pub followers: Option<usize>,
     /// Number of blocks between snapshots in a new testnet [default: 100]
     #[arg(long, value_name = "BLOCKS", value_parser = clap::value_parser!(u64).range(1..))]
     pub snapshot_interval: Option<u64>,
@@ -91,7 +94,7 @@ pub struct UpArgs {
     /// Open the explorer in the browser
     #[arg(long)]
     pub open: bool,
-    /// Run in the background; returns after the first block
+    /// Run in the background; returns after the first block, once all followers have it
     #[arg(long)]
     pub detach: bool,
 }
@@ -107,6 +110,7 @@ impl UpArgs {
     fn plan(&self) -> Plan {
         Plan {
             validators: self.validators.map(usize::from),
+            followers: self.followers,
             snapshot_interval: self.snapshot_interval,
             accounts: self.accounts.map(usize::from),
             entries: self.entries,
@@ -130,7 +134,8 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
     };
     let signals = StopSignals::listen()?;
     if !testnet.genesis_file().exists() {
-        ports::wait_for_release(plan.count()?, plan.base_port.unwrap_or(ports::FIRST_PORT));
+        let base = plan.base_port.unwrap_or(ports::FIRST_PORT);
+        ports::wait_for_release(plan.node_count()?, base);
         // Checked before creating the folder or writing a lock file into somebody else's.
         create::needs_creation(&testnet, &plan)?;
     }
@@ -158,12 +163,19 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
     show_explorer(context, &testnet, args.open)?;
     let mut poller = Poller::new(&testnet)?;
     let limit = first_block_limit(&members);
-    let has_unit = unit.map_or(Ok(()), |unit| {
-        first_block(&mut poller, &testnet, limit, &is_interrupted)?;
-        super::unit::ensure(context, &unit)
-    });
-    let result = if has_unit.is_err() {
-        has_unit
+    let mut set_up = || -> Result {
+        if let Some(unit) = &unit {
+            first_block(&mut poller, &testnet, limit, &is_interrupted)?;
+            super::unit::ensure(context, unit)?;
+        }
+        if is_new && args.followers.is_some_and(|count| count > 0) {
+            first_block(&mut poller, &testnet, limit, &is_interrupted)?;
+            super::followers::set_up(context, &mut poller, limit, &is_interrupted)?;
+        }
+        Ok(())
+    };
+    let result = if let Err(failure) = set_up() {
+        Err(failure)
     } else if args.detach {
         show_first_block(context, undone, &mut poller, limit, &is_interrupted)
     } else {

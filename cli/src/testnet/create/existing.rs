@@ -24,6 +24,7 @@ pub fn needs_creation(testnet: &Testnet, plan: &Plan) -> Result<bool> {
         return Err(Failure::failed("not_a_testnet", message).help(elsewhere));
     }
     plan.parameters()?;
+    plan.node_count()?;
     let exists = testnet.genesis_file().exists();
     if exists && !plan.fresh {
         check_matches_plan(testnet, plan)?;
@@ -85,10 +86,13 @@ fn check_matches_plan(testnet: &Testnet, plan: &Plan) -> Result {
         .iter()
         .filter(|a| a.name != FAUCET && is_usual_name(&a.name))
         .count();
+    let followers = testnet.followers()?.len();
     let entries = genesis.generated.map_or(0, |generated| generated.count);
     let protocol = genesis.protocol_version;
     let found = if let Some(asked) = plan.validators.filter(|n| *n != validators) {
         format!("{validators} validators, not {asked}")
+    } else if let Some(asked) = plan.followers.filter(|n| *n != followers) {
+        format!("{followers} followers, not {asked}")
     } else if let Some(asked) = plan.snapshot_interval.filter(|n| *n != interval) {
         format!("a snapshot every {interval} blocks, not every {asked}")
     } else if let Some(asked) = plan.accounts.filter(|n| *n != accounts) {

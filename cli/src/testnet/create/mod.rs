@@ -109,6 +109,16 @@ fn create(
         });
         keys.push(key);
     }
+    let mut followers = Vec::new();
+    for index in count..plan.node_count()? {
+        let key = random_key();
+        members.push(create_node(
+            staging,
+            &config(&format!("node{index}")),
+            &key,
+        )?);
+        followers.push(key.public_key());
+    }
     let genesis = Genesis {
         protocol_version,
         chain_name: chain_name(testnet.dir()),
@@ -118,7 +128,10 @@ fn create(
         accounts,
         generated: plan.generated(),
         continues,
-        members: plan.members(successor.map(|successor| &successor.recovery.state)),
+        members: plan.members(
+            successor.map(|successor| &successor.recovery.state),
+            followers,
+        ),
     };
     genesis.check().map_err(|e| Failure::usage(e.to_string()))?;
     if let Some((SuccessorPlan { recovery, .. }, workspace)) = restored {

@@ -11,11 +11,14 @@ use std::collections::BTreeSet;
 pub const VALIDATORS: usize = 4;
 /// All validators run on this machine, so their number is limited.
 pub const VALIDATORS_MAX: usize = 100;
+pub const FOLLOWERS_MAX: usize = 100;
 
 /// The options for a new testnet. `None` means the default, or that an existing testnet may have any value.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Plan {
     pub validators: Option<usize>,
+    /// The number of nodes without a vote, which are named after the validators.
+    pub followers: Option<usize>,
     pub snapshot_interval: Option<u64>,
     /// The number of accounts, besides the faucet.
     pub accounts: Option<usize>,
@@ -42,11 +45,27 @@ impl Plan {
         Err(Failure::usage(message))
     }
 
+    /// The number of validators and followers.
+    pub fn node_count(&self) -> Result<usize> {
+        let followers = self.followers.unwrap_or(0);
+        if followers > FOLLOWERS_MAX {
+            let message =
+                format!("invalid number of followers {followers}: it must be 0 to {FOLLOWERS_MAX}");
+            return Err(Failure::usage(message)
+                .help("all nodes of a testnet run on this machine; choose fewer"));
+        }
+        Ok(self.count()? + followers)
+    }
+
     /// The members of the genesis. A chain that continues a state has that one's.
-    pub(super) fn members(&self, continued: Option<&State>) -> Option<Vec<PublicKey>> {
+    pub(super) fn members(
+        &self,
+        continued: Option<&State>,
+        followers: Vec<PublicKey>,
+    ) -> Option<Vec<PublicKey>> {
         match continued.map(State::members) {
             Some(members) => members.private.then_some(members.keys),
-            None => self.private.then(Vec::new),
+            None => self.private.then_some(followers),
         }
     }
 
@@ -66,11 +85,11 @@ impl Plan {
         self.entries.filter(|count| *count > 0).map(Generated::of)
     }
 
-    /// Chooses free ports for all validators.
+    /// Chooses free ports for all nodes.
     pub(super) fn ports(&self) -> Result<Vec<Ports>> {
         match self.base_port {
-            Some(base) => ports::from_base(self.count()?, base),
-            None => ports::choose(self.count()?, &BTreeSet::new()),
+            Some(base) => ports::from_base(self.node_count()?, base),
+            None => ports::choose(self.node_count()?, &BTreeSet::new()),
         }
     }
 }
