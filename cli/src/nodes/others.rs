@@ -40,11 +40,12 @@ impl OtherNode {
         is_own_running: bool,
     ) -> Option<Self> {
         let listed = &node.found()?.listed;
+        // A validator without a known address may be behind a sentry.
         let votes = match &absence.absent_validators {
             Some(absent) => absent
                 .iter()
                 .all(|one| Some(one.public_key) != listed.validator),
-            None => listed.connected && is_own_running,
+            None => is_own_running && (listed.connected || listed.p2p.is_empty()),
         };
         Self::unasked(node, failure.message.clone()).filter(|_| votes && !listed.missing)
     }

@@ -13,6 +13,7 @@ use crate::{
         remedies::{self, Advice},
         remotes,
         status::{NodeStatus, Poller, State},
+        view::tolerance_verdict,
     },
     output::table::{table, visible},
     testnet::{Member, Testnet, create::now, saved::last_block},
@@ -223,6 +224,10 @@ fn answer_checks(member: &Member, node: &NodeStatus) -> Vec<Check> {
     }
     for problem in problems {
         checks.push(Check::of(member, "problems", Err((problem, String::new()))));
+    }
+    if node.state == State::Running {
+        let verdict = tolerance_verdict(&node.absence, !node.validator);
+        checks.push(Check::of(member, "fault tolerance", Ok(verdict)));
     }
     checks
 }

@@ -392,9 +392,11 @@ fn genesis_written(dir: &Path) -> Option<SystemTime> {
 /// validator sees the votes itself.
 fn best_informed(nodes: &[NodeStatus], chain: Option<ChainId>) -> Option<&NodeStatus> {
     let ranked = nodes.iter().filter_map(|node| {
-        let figure = node.absence.fault_tolerance.as_ref()?;
+        node.absence.absent_validators.as_ref()?;
+        let figure = node.absence.fault_tolerance.as_ref();
         let is_cut_off = !node.ready || node.stands_still_seconds.is_some();
-        (node.chain_id == chain).then_some(((is_cut_off, figure.source != "votes"), node))
+        let is_reported = figure.is_some_and(|figure| figure.source != "votes");
+        (node.chain_id == chain).then_some(((is_cut_off, figure.is_none(), is_reported), node))
     });
     ranked.min_by_key(|(rank, _)| *rank).map(|(_, node)| node)
 }

@@ -4,6 +4,7 @@ mod live;
 mod notes;
 
 pub use live::{watch, watch_until_closed};
+pub use notes::tolerance_verdict;
 
 use super::{
     others,

@@ -8,7 +8,7 @@ use crate::{
     },
     output::table::{counted, grouped, visible},
 };
-use client::api::{AbsentValidator, TestnetFault};
+use client::api::{Absence, AbsentValidator, TestnetFault};
 
 pub(super) fn below_table(status: &NetworkStatus) -> Vec<String> {
     let mut lines: Vec<String> = status
@@ -82,20 +82,38 @@ fn tolerance_text(status: &NetworkStatus) -> String {
         .nodes
         .iter()
         .any(|node| node.validator && node.alarm.is_some());
-    let figure = status.absence.fault_tolerance.as_ref();
-    let Some(figure) =
-        figure.filter(|figure| !(is_partitioned || has_diverged) || figure.absent_power.0 > 0)
-    else {
+    let mut running = status
+        .nodes
+        .iter()
+        .filter(|node| node.state == State::Running);
+    let verdict = tolerance_verdict(&status.absence, running.all(|node| !node.validator));
+    let Some(figure) = &status.absence.fault_tolerance else {
+        return verdict;
+    };
+    if (is_partitioned || has_diverged) && figure.absent_power.0 == 0 {
         return "unknown".into();
-    };
-    let verdict = match figure.spare_validators {
-        _ if figure.spare_power < 0 => "too many validators are absent for new blocks".into(),
-        0 => "one more failure can stop the chain".into(),
-        count => format!("{} may fail", counted(count, "more validator")),
-    };
+    }
     let (absent, total) = (figure.absent_power, figure.total_power);
     let name = status.reported_by.as_deref().unwrap_or_default();
     format!("{verdict} (power {absent} of {total} is absent, says {name})")
+}
+
+/// What may still fail, or else whom to ask. `is_follower` says that no validator was asked.
+pub fn tolerance_verdict(absence: &Absence, is_follower: bool) -> String {
+    match &absence.fault_tolerance {
+        Some(figure) if figure.spare_power < 0 => {
+            "too many validators are absent for new blocks".into()
+        }
+        Some(figure) => match figure.spare_validators {
+            0 => "one more failure can stop the chain".into(),
+            count => format!("{} may fail", counted(count, "more validator")),
+        },
+        None if absence.absent_validators.is_some() => {
+            "unknown; ask a sentry that is connected to all other sentries".into()
+        }
+        None if is_follower => "unknown; ask a validator".into(),
+        None => "unknown".into(),
+    }
 }
 
 fn absent_line(absent: &[AbsentValidator]) -> Option<String> {

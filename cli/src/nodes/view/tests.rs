@@ -69,6 +69,17 @@ fn problems_are_printed_below_the_table() {
 }
 
 #[test]
+fn a_node_that_cannot_know_the_tolerance_says_whom_to_ask() {
+    let mut status = status();
+    for node in &mut status.nodes {
+        node.validator = false;
+    }
+    assert!(render(&status).ends_with("fault tolerance: unknown; ask a validator\n"));
+    status.absence.absent_validators = Some(Vec::new());
+    assert!(render(&status).contains("fault tolerance: unknown; ask a sentry"));
+}
+
+#[test]
 fn absence_is_shown_as_the_node_reports_it() {
     let mut status = status();
     assert!(render(&status).ends_with("fault tolerance: unknown\n"));

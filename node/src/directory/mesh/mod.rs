@@ -2,9 +2,10 @@
 //!
 //! Nodes relay votes, so a star makes blocks, but only while its hub runs. The exact figure takes
 //! exponential time, and a node sees only its own links and those of its peers. So this is a lower
-//! bound: two validators stay in contact through `k` failures if they have a link, or more than `k`
-//! common neighbours. The chain survives if a group of such validators is a quorum without its `k`
-//! strongest members.
+//! bound: two nodes stay in contact through `k` failures if they have a link, or more than `k`
+//! common neighbours. A group of such nodes is the *core*. A validator with at most `k` links to the
+//! core counts as lost with one of these neighbours, as with its sentry. The chain survives if a
+//! quorum is left without the `k` nodes that take the most power with them.
 //!
 //! # Trust
 //! A peer can lie about its own links. That changes only what the node reports to its operator.
@@ -15,22 +16,54 @@ use std::collections::{BTreeMap, BTreeSet};
 /// For this node and each of its peers, the validators that it is not connected to.
 pub type UnreachedByNode = BTreeMap<Address, BTreeSet<Address>>;
 
+/// Stands for the number of paths between two nodes that have a link.
+const LINKED: usize = usize::MAX;
+
 pub struct Mesh<'a> {
     pub validators: &'a ValidatorSet,
     /// The validators that vote.
     pub present: Vec<Address>,
     pub unreached: UnreachedByNode,
+    /// The known links between followers, the lower address first.
+    pub follower_links: BTreeSet<[Address; 2]>,
 }
 
 impl Mesh<'_> {
-    /// `None` if neither end has told this node.
-    fn is_linked(&self, node: &Address, validator: &Address) -> Option<bool> {
-        let says = |from, to| Some(!self.unreached.get(from)?.contains(to));
-        let back = self
-            .validators
-            .get(node)
-            .and_then(|_| says(validator, node));
-        says(node, validator).into_iter().chain(back).min()
+    /// Whether one end says that there is a link, and the other does not deny it.
+    fn is_linked(&self, one: &Address, other: &Address) -> bool {
+        let says = |from, to| {
+            self.validators.get(to)?;
+            Some(!self.unreached.get(from)?.contains(to))
+        };
+        let claim = says(one, other).into_iter().chain(says(other, one)).min();
+        claim.unwrap_or_else(|| {
+            self.follower_links
+                .contains(&[*one.min(other), *one.max(other)])
+        })
+    }
+
+    /// The followers that are connected to a validator that votes.
+    pub fn relays(&self) -> impl Iterator<Item = &Address> {
+        self.unreached.keys().filter(|node| {
+            self.validators.get(node).is_none()
+                && self.present.iter().any(|one| self.is_linked(node, one))
+        })
+    }
+
+    /// Whether a link to each validator that votes is known.
+    pub fn shows_all(&self) -> bool {
+        self.present.iter().all(|one| {
+            let mut nodes = self.unreached.keys();
+            nodes.any(|other| other != one && self.is_linked(other, one))
+        })
+    }
+
+    /// The power of the validators that a node is connected to, with its own.
+    pub fn power_reached_by(&self, node: &Address) -> Option<Power> {
+        let unreached = self.unreached.get(node)?;
+        let reached = self.validators.iter();
+        let reached = reached.filter(|one| !unreached.contains(&one.address));
+        Some(Power(reached.map(|one| one.power.0).sum()))
     }
 
     /// The pairs of voting validators that are known to have no connection.
@@ -46,29 +79,31 @@ impl Mesh<'_> {
     }
 
     /// How many nodes may fail, whichever they are. `None` if the quorum is out of sight behind
-    /// nodes without a vote, as with sentries.
+    /// followers, as for a validator behind its sentry.
     pub fn spare_nodes(&self) -> Option<usize> {
-        let is_relay = |node: &&Address| self.validators.get(node).is_none();
-        let relays: Vec<&Address> = self.unreached.keys().filter(is_relay).collect();
-        let paths = self.count_paths(&relays);
+        let nodes = Vec::from_iter(self.present.iter().chain(self.relays()));
+        let paths = self.count_paths(&nodes);
         let failures: Vec<usize> = (0..self.present.len()).collect();
-        let too_many = failures.partition_point(|count| self.survives(*count, &paths));
-        (too_many > 0 || relays.is_empty()).then_some(too_many.saturating_sub(1))
+        // Many followers that know only each other could keep the validators out of the core.
+        let too_many = failures.partition_point(|count| {
+            let survives = |size| self.survives(*count, &find_core(*count, &paths, size), &paths);
+            survives(self.present.len()) || survives(nodes.len())
+        });
+        let has_relays = nodes.len() > self.present.len();
+        (too_many > 0 || !has_relays).then_some(too_many.saturating_sub(1))
     }
 
-    /// For each pair of `present`, the number of common neighbours, or the maximum for a link.
-    fn count_paths(&self, relays: &[&Address]) -> Vec<Vec<usize>> {
-        let links_of = |validator| {
-            let nodes = self.present.iter().chain(relays.iter().copied());
-            let is_linked =
-                |node| node == validator || self.is_linked(node, validator) == Some(true);
-            Vec::from_iter(nodes.map(is_linked))
+    /// For each pair of `nodes`, the number of common neighbours, or [`LINKED`].
+    fn count_paths(&self, nodes: &[&Address]) -> Vec<Vec<usize>> {
+        let links_of = |one: &&Address| {
+            let is_linked = |other: &&Address| one == other || self.is_linked(one, other);
+            Vec::from_iter(nodes.iter().map(is_linked))
         };
-        let links: Vec<Vec<bool>> = self.present.iter().map(links_of).collect();
+        let links: Vec<Vec<bool>> = nodes.iter().map(links_of).collect();
         let paths_from = |own: &Vec<bool>| {
             let count = |(is_linked, theirs): (&bool, &Vec<bool>)| {
                 if *is_linked {
-                    return usize::MAX;
+                    return LINKED;
                 }
                 own.iter().zip(theirs).filter(|(a, b)| **a && **b).count()
             };
@@ -77,19 +112,25 @@ impl Mesh<'_> {
         links.iter().map(paths_from).collect()
     }
 
-    fn survives(&self, failures: usize, paths: &[Vec<usize>]) -> bool {
-        let mut candidates: Vec<usize> = (0..paths.len()).collect();
-        // The best connected first, so that one validator at the edge does not shut out the core.
-        candidates.sort_by_cached_key(|one| paths[*one].iter().filter(|n| **n <= failures).count());
-        let mut group: Vec<usize> = Vec::new();
-        for one in candidates {
-            if group.iter().all(|other| paths[one][*other] > failures) {
-                group.push(one);
+    fn survives(&self, failures: usize, core: &[usize], paths: &[Vec<usize>]) -> bool {
+        let mut lost_with = vec![0; paths.len()];
+        // The core first, so that the others can choose its weakest nodes.
+        let mut present = Vec::from_iter(self.present.iter().enumerate());
+        present.sort_by_cached_key(|(index, _)| !core.contains(index));
+        for (index, address) in present {
+            let neighbours = core.iter().filter(|one| paths[index][**one] == LINKED);
+            let weak_point = if core.contains(&index) || neighbours.clone().count() > failures {
+                Some(&index)
+            } else {
+                neighbours.min_by_key(|one| lost_with[**one])
+            };
+            if let Some((node, validator)) = weak_point.zip(self.validators.get(address)) {
+                lost_with[*node] += validator.power.0;
             }
         }
-        let powers = self.sorted_powers(group.iter().map(|one| &self.present[*one]));
-        self.validators
-            .is_quorum(Power(powers.iter().rev().skip(failures).sum()))
+        lost_with.sort_unstable();
+        let left = lost_with.iter().rev().skip(failures).sum();
+        self.validators.is_quorum(Power(left))
     }
 
     /// The most power whose loss takes at most `count` validators with it.
@@ -111,6 +152,24 @@ impl Mesh<'_> {
         powers.sort_unstable();
         powers
     }
+}
+
+/// Some of the first `size` nodes that all stay in contact through so many failures.
+fn find_core(failures: usize, paths: &[Vec<usize>], size: usize) -> Vec<usize> {
+    let mut candidates: Vec<usize> = (0..size).collect();
+    // The best connected first, so that one node at the edge does not shut out the others.
+    candidates.sort_by_cached_key(|one| {
+        let to_others = &paths[*one][..size];
+        let weak = to_others.iter().filter(|n| **n <= failures).count();
+        (weak, to_others.iter().filter(|n| **n != LINKED).count())
+    });
+    let mut core: Vec<usize> = Vec::new();
+    for one in candidates {
+        if core.iter().all(|other| paths[one][*other] > failures) {
+            core.push(one);
+        }
+    }
+    core
 }
 
 #[cfg(test)]

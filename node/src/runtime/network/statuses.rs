@@ -65,13 +65,21 @@ pub fn own(services: &Services) -> OwnStatus {
             clock: clock::now().unix,
             evidence: fingerprint.map_or(0, u64::from_be_bytes),
             wants_absence: absence.is_none() && !waits_for_votes
-                || services.vote_inclusion.is_in_doubt(),
-            absence,
+                || services.vote_inclusion.is_in_doubt()
+                || services.absence.wants_sentry_reports(),
+            absence: absence.or_else(|| own_sentry_report(services)),
         },
         validators: services.chain.next_validators(),
         is_behind: services.progress().is_some(),
         is_starting: !services.replica.is_running() || is_learning,
     }
+}
+
+/// A peer that is catching up may take a former validator for a current one, and would penalize it
+/// for a report that is not a validator's.
+fn own_sentry_report(services: &Services) -> Option<Vec<u8>> {
+    let report = services.absence.own_sentry_report();
+    report.filter(|_| !services.chain.has_had_validator(&services.id.public_key))
 }
 
 pub fn record_heartbeat(services: &Services, peer: Peer, heartbeat: &Heartbeat) {
@@ -83,6 +91,9 @@ pub fn record_heartbeat(services: &Services, peer: Peer, heartbeat: &Heartbeat) 
             heartbeat.clock,
             clock::now().unix,
         );
+    } else {
+        let report = heartbeat.absence.as_deref();
+        services.absence.record_sentry_report(key.address(), report);
     }
     // The first heartbeat may have left before the peer knew that this node wants reports.
     let is_informative = heartbeat.absence.is_some() || heartbeat.wants_absence;

@@ -2,13 +2,16 @@
 //! list of outages all show the one figure that [`AbsenceWatch::check`] computes.
 //!
 //! A validator watches the votes ([`roll_call`]). Other nodes do not get late votes, since those
-//! are not forwarded, and they ask the validators ([`reports`]).
+//! are not forwarded, and they ask the validators ([`reports`]) or their [`sentries`].
 
 mod missed_votes;
 mod outages;
 mod reports;
 mod roll_call;
+mod sentries;
 mod tolerance;
+
+pub use sentries::{SentryReport, SentryRole};
 
 use super::{
     alarms::Alarms,
@@ -30,6 +33,7 @@ use ledger::{
 use outages::OutageLog;
 use reports::{AbsenceReport, Absentee, REPORT_BYTES_MAX, Reports};
 use roll_call::RollCall;
+use sentries::SentryReports;
 use std::{
     collections::BTreeMap,
     path::PathBuf,
@@ -53,9 +57,13 @@ pub struct ChainTip {
 
 /// What may still fail if missing links between validators lower the tolerance.
 #[derive(Clone, Copy)]
-pub struct SpareOverLinks {
-    pub validators: u64,
-    pub power: i64,
+pub enum SpareOverLinks {
+    Known {
+        validators: u64,
+        power: i64,
+    },
+    /// This node does not see how a quorum is connected.
+    Unknown,
 }
 
 pub struct AbsenceWatch {
@@ -72,6 +80,10 @@ struct Findings {
     validators: ValidatorSet,
     own_report: Option<AbsenceReport>,
     reports: Reports,
+    sentries: SentryReports,
+    role: SentryRole,
+    /// What `absence` was computed from.
+    last_report: Option<AbsenceReport>,
     absence: Absence,
     renewed_at: Instant,
     outages: OutageLog,
@@ -87,6 +99,9 @@ impl AbsenceWatch {
                 validators: validators.clone(),
                 own_report: None,
                 reports: Reports::default(),
+                sentries: SentryReports::default(),
+                role: SentryRole::default(),
+                last_report: None,
                 absence: Absence::default(),
                 renewed_at: Instant::now(),
                 outages: OutageLog::read(&file),
@@ -146,6 +161,42 @@ impl AbsenceWatch {
         Ok(is_heard)
     }
 
+    /// Stores what a follower's heartbeat contains. Only a sentry's has a report.
+    pub fn record_sentry_report(&self, peer: Address, report: Option<&[u8]>) {
+        // The peer may be a validator of which this node does not know yet.
+        let report: Option<SentryReport> =
+            report.and_then(|bytes| codec::decode(bytes, REPORT_BYTES_MAX).ok());
+        let (mut findings, now) = (lock(&self.findings), Instant::now());
+        let is_witness = findings.role.witnesses.contains(&peer);
+        let absence = report.as_ref().filter(|_| is_witness);
+        let absence = absence.map(|report| report.absence.clone());
+        findings.reports.record(peer, absence, now);
+        findings.sentries.record(peer, report, now);
+    }
+
+    pub fn sentry_reports(&self) -> BTreeMap<Address, SentryReport> {
+        lock(&self.findings).sentries.valid(Instant::now())
+    }
+
+    /// What this node tells its peers as a sentry, encoded.
+    pub fn own_sentry_report(&self) -> Option<Vec<u8>> {
+        let report = lock(&self.findings).role.report.as_ref().map(codec::encode);
+        report.filter(|bytes| bytes.len() <= REPORT_BYTES_MAX)
+    }
+
+    pub fn wants_sentry_reports(&self) -> bool {
+        lock(&self.findings).role.wants_reports
+    }
+
+    pub fn set_sentry_role(&self, role: SentryRole) {
+        lock(&self.findings).role = role;
+    }
+
+    /// The absent validators of [`Self::absence`], in the form of a report.
+    pub fn last_report(&self) -> Option<AbsenceReport> {
+        lock(&self.findings).last_report.clone()
+    }
+
     /// Renews the figure, raises and ends its alarms, and stores the outages. Call this about twice
     /// a second. `tip` is `None` while this node does not follow the chain.
     pub fn check(&self, tip: Option<&ChainTip>, alarms: &Alarms) {
@@ -158,6 +209,7 @@ impl AbsenceWatch {
             let ended = tip.and_then(|tip| findings.renew(tip, alarms, now, unix));
             if now > findings.renewed_at + KEPT_FOR {
                 findings.absence = Absence::default();
+                findings.last_report = None;
             }
             let outages = &findings.outages;
             (ended, outages.is_unsaved.then(|| outages.list()))
@@ -184,13 +236,15 @@ impl AbsenceWatch {
     pub fn alarms(&self) -> Vec<Alarm> {
         let Absence {
             absent_validators: Some(absent),
-            fault_tolerance: Some(tolerance),
+            fault_tolerance: tolerance,
         } = self.absence()
         else {
             return Vec::new();
         };
         let others = absent.into_iter().filter(|v| v.address != self.own);
-        others.map(|absent| alarm_of(absent, &tolerance)).collect()
+        others
+            .map(|absent| alarm_of(absent, tolerance.as_ref()))
+            .collect()
     }
 
     pub fn absence(&self) -> Absence {
@@ -224,6 +278,7 @@ impl Findings {
         let set = &tip.validators;
         self.validators.clone_from(set);
         let reported = self.reports.combine(set, now);
+        let reported = reported.or_else(|| self.reports.agreed_by(&self.role.witnesses, set));
         let (absentees, source) = match &self.own_report {
             Some(own) if own.validators == set.hash() => (own.absent.clone(), "votes"),
             _ => (reported?, "reports"),
@@ -245,23 +300,33 @@ impl Findings {
         let ended = self.outages.update(&mut absent, tip.height, unix);
         self.renewed_at = now;
         let mut figure = tolerance(set, &absent, source);
-        if let Some(limit) = tip.spare_over_links {
-            figure.spare_validators = figure.spare_validators.min(limit.validators);
-            figure.spare_power = figure.spare_power.min(limit.power);
-        }
+        let is_known = match tip.spare_over_links {
+            Some(SpareOverLinks::Known { validators, power }) => {
+                figure.spare_validators = figure.spare_validators.min(validators);
+                figure.spare_power = figure.spare_power.min(power);
+                true
+            }
+            // Links can only lower the figure.
+            Some(SpareOverLinks::Unknown) => figure.spare_power <= 0,
+            None => true,
+        };
+        self.last_report = Some(AbsenceReport {
+            validators: set.hash(),
+            absent: absentees,
+        });
         self.absence = Absence {
-            fault_tolerance: Some(figure),
+            fault_tolerance: is_known.then_some(figure),
             absent_validators: Some(absent),
         };
         Some(ended)
     }
 }
 
-fn alarm_of(absent: AbsentValidator, tolerance: &FaultTolerance) -> Alarm {
+fn alarm_of(absent: AbsentValidator, tolerance: Option<&FaultTolerance>) -> Alarm {
     Alarm::ValidatorAbsent {
         validator: absent.address,
         name: absent.name.unwrap_or_else(|| absent.address.to_bech32()),
         height: absent.absent_since_height,
-        outlook: outlook(tolerance),
+        outlook: tolerance.map_or_else(|| "The fault tolerance is unknown".into(), outlook),
     }
 }

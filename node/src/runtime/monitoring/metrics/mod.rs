@@ -127,10 +127,9 @@ impl NodeFigures<'_> {
             page.counters("validator_missed_votes", help, missed);
         }
         let absence = self.absence.absence();
-        let known = absence.absent_validators.zip(absence.fault_tolerance);
         let help = "Whether this node knows which validators are absent";
-        page.gauge("absence_known", help, known.is_some());
-        let Some((absent, tolerance)) = known else {
+        page.gauge("absence_known", help, absence.absent_validators.is_some());
+        let Some(absent) = absence.absent_validators else {
             return;
         };
         let validators = self.absence.validators();
@@ -141,9 +140,13 @@ impl NodeFigures<'_> {
         let help = "The number of absent validators";
         page.gauge("absent_validators", help, absent.len());
         let help = "The voting power of all validators";
-        page.gauge("total_power", help, tolerance.total_power.0);
+        page.gauge("total_power", help, validators.total().0);
         let help = "The voting power of the absent validators";
-        page.gauge("absent_power", help, tolerance.absent_power.0);
+        let absent_power: u64 = absent.iter().map(|one| one.power.0).sum();
+        page.gauge("absent_power", help, absent_power);
+        let Some(tolerance) = absence.fault_tolerance else {
+            return;
+        };
         let help = "How much more voting power may fail; negative if the chain is stalled";
         page.gauge("spare_power", help, tolerance.spare_power);
         let help = "How many more validators may fail, whichever they are";

@@ -5,7 +5,8 @@
 //!
 //! A report counts only if it comes from the validator itself, whose key the connection proves. A
 //! claim counts only if validators with more than a third of the power make it, so that at least
-//! one of them is correct.
+//! one of them is correct. Behind sentries, a follower never hears from so many. It then believes
+//! what its [witnesses](super::SentryRole) agree on.
 
 #[cfg(test)]
 mod tests;
@@ -18,20 +19,26 @@ use ledger::{
 use serde::{Deserialize, Serialize};
 use std::{
     cmp::Reverse,
-    collections::HashMap,
+    collections::{BTreeSet, HashMap},
     time::{Duration, Instant},
 };
 
 /// The maximum size of an encoded report: 256 validators of 57 bytes, and a hash.
 pub const REPORT_BYTES_MAX: usize = 15 << 10;
 /// How long a report counts. Validators send one every two seconds.
-const VALID_FOR: Duration = Duration::from_secs(4);
+pub const VALID_FOR: Duration = Duration::from_secs(4);
 
 /// The absent ones among a set of validators.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AbsenceReport {
     pub validators: ValidatorSetHash,
     pub absent: Vec<Absentee>,
+}
+
+impl AbsenceReport {
+    pub fn addresses(&self) -> BTreeSet<Address> {
+        self.absent.iter().map(|one| one.address).collect()
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,7 +49,7 @@ pub struct Absentee {
     pub since: TimestampMs,
 }
 
-/// The last report of each validator, and when it arrived.
+/// The last report of each validator or sentry, and when it arrived.
 #[derive(Default)]
 pub struct Reports(HashMap<Address, (Instant, AbsenceReport)>);
 
@@ -84,6 +91,23 @@ impl Reports {
             }
         }
         Some(absent)
+    }
+
+    /// Who is absent, if some of these peers report it and none disagrees. Call this after
+    /// [`Self::combine`], which drops the old reports.
+    pub fn agreed_by(&self, peers: &[Address], validators: &ValidatorSet) -> Option<Vec<Absentee>> {
+        let hash = validators.hash();
+        let reports = peers.iter().filter_map(|peer| Some(&self.0.get(peer)?.1));
+        let mut reports = reports.filter(|report| report.validators == hash);
+        let first = reports.next()?;
+        let absent = first.addresses();
+        let mut listed = first.absent.clone();
+        // A repeated entry would raise its alarm twice.
+        listed.sort_by_key(|one| one.address);
+        listed.dedup_by_key(|one| one.address);
+        reports
+            .all(|other| other.addresses() == absent)
+            .then_some(listed)
     }
 }
 

@@ -79,6 +79,21 @@ fn reports_that_are_old_withdrawn_or_about_other_validators_do_not_count() {
 }
 
 #[test]
+fn witnesses_are_believed_only_while_they_agree() {
+    let (mut reports, now) = (Reports::default(), Instant::now());
+    let dead = [absentee(4, 50)];
+    reports.record(key(8).address(), Some(report(&[dead[0]; 2])), now);
+    reports.record(key(9).address(), Some(report(&[])), now);
+    let agreed = |peers: &[u8]| {
+        let peers = Vec::from_iter(peers.iter().map(|n| key(*n).address()));
+        reports.agreed_by(&peers, &set())
+    };
+    assert_eq!(agreed(&[7]), None);
+    assert_eq!(agreed(&[7, 8]), Some(dead.to_vec()));
+    assert_eq!(agreed(&[8, 9]), None);
+}
+
+#[test]
 fn the_largest_report_can_be_read() {
     let largest = report(&[absentee(1, u64::MAX); VALIDATORS_MAX]);
     let read: AbsenceReport = codec::decode(&codec::encode(&largest), REPORT_BYTES_MAX).unwrap();
