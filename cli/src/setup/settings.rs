@@ -34,6 +34,9 @@ pub struct SettingsArgs {
     /// Address at which peers reach this node behind NAT: HOST:PORT or a multiaddress (repeatable)
     #[arg(long, value_name = "ADDRESS", value_parser = parse_peer)]
     advertise: Vec<String>,
+    /// Dial only the given peers, and tell nobody any address, as a validator and its sentry should
+    #[arg(long)]
+    no_discovery: bool,
     /// Address of the HTTP API; 0.0.0.0:26001 opens it to other hosts [default: 127.0.0.1:26001]
     #[arg(long, value_name = "IP:PORT")]
     http: Option<SocketAddr>,
@@ -98,6 +101,7 @@ impl SettingsArgs {
         if self.listen.is_empty() && config.p2p.listen == [DEFAULT_LISTEN] && self.needs_ipv6() {
             config.p2p.listen.push(DEFAULT_LISTEN_IPV6.into());
         }
+        config.p2p.discovery &= !self.no_discovery;
         config.http.address = self.http.unwrap_or(config.http.address);
         config.log_format = self.log_format.unwrap_or(config.log_format);
         let keep = self.keep.retention(out);

@@ -1,0 +1,93 @@
+"""Follows the runbooks for sentries and API nodes, with ports on loopback in place of the hosts."""
+
+import re
+import unittest
+
+from harness.program import binary, eventually, sandbox, text_of
+from harness.runbooks import Section
+
+SENTRIES = Section("deploying.md#validators-behind-sentries")
+API_NODES = Section("deploying.md#api-nodes")
+VALIDATORS = ("paris", "rome", "oslo", "bern")
+
+
+def arguments(section, start, changes=None):
+    return section.command(start, changes).removeprefix("tintype ").split(" --json")[0]
+
+
+class Sentries(unittest.TestCase):
+    def setUp(self):
+        self.program = self.enterContext(sandbox(binary()))
+        first = self.program.reserve_ports()
+        names = (*VALIDATORS, *(f"{name}-sentry" for name in VALIDATORS), "api")
+        self.ports = {name: first + 2 * index for index, name in enumerate(names)}
+
+    def address(self, name):
+        return f"127.0.0.1:{self.ports[name]}"
+
+    def init(self, name, line):
+        line = re.sub(r" --http \S+", "", line)
+        self.program(f"{line} --dir {name} --listen {self.address(name)} --http 127.0.0.1:{self.ports[name] + 1}")
+
+    def start(self, sentry_of):
+        """Starts the validators, the sentries that `sentry_of` gives them, and an API node."""
+        program, sentries = self.program, sorted(set(sentry_of.values()))
+        for name, sentry in sentry_of.items():
+            changes = {"paris": name, "10.0.0.2:26000": self.address(sentry)}
+            self.init(name, arguments(SENTRIES, "tintype init --name paris ", changes))
+        treasury = program("keys add treasury --dir api")["address"]
+        program("keys add erin --dir api")
+        program(f"genesis {' '.join(VALIDATORS)} --account treasury={treasury}=1000000 --yes")
+        public = {f"192.0.2.{n + 1}:26000": self.address(sentries[n % len(sentries)]) for n in range(4)}
+        for sentry in sentries:
+            own = ",".join(self.address(name) for name in VALIDATORS if sentry_of[name] == sentry)
+            changes = {"paris-sentry": sentry, "10.0.0.1:26000": own} | public
+            self.init(sentry, arguments(SENTRIES, "tintype init --name paris-sentry", changes))
+        self.init("api", arguments(API_NODES, "tintype init", dict(list(public.items())[:2])))
+        return {name: program.start_node(name) for name in (*sentries, *VALIDATORS, "api")}
+
+    def await_tolerance(self, name, spare, absent=()):
+        """Fails at once if the node claims more."""
+
+        def has_figure():
+            status = self.program.status(name)
+            figure, names = status["fault_tolerance"], [one["name"] for one in status["absent_validators"] or ()]
+            if figure and names == list(absent) and figure["spare_validators"] > spare:
+                raise ValueError(f"{name} overstates the tolerance: {figure}")
+            return figure and (figure["spare_validators"], names) == (spare, list(absent))
+
+        eventually(f"{name} has a tolerance of {spare}", has_figure)
+
+    def check(self, name):
+        """Waits until the runbook's checks pass, and returns what they print."""
+        lines = [f"{arguments(SENTRIES, start)} --dir {name}" for start in ("tintype status", "tintype doctor")]
+        return eventually(f"{name} is healthy", lambda: [text_of(self.program, line) for line in lines])
+
+    def pay(self):
+        line = arguments(API_NODES, "tintype tx", {"http://192.0.2.9:26001": self.program.url("api")})
+        self.assertEqual(self.program(f"{line} --dir api")["status"], "committed")
+
+    def test_the_chain_survives_one_of_four_sentries_and_each_node_says_so(self):
+        processes = self.start({name: f"{name}-sentry" for name in VALIDATORS})
+        for name in processes:
+            self.await_tolerance(name, 1)
+        for name in ("paris", "paris-sentry", "api"):
+            for text in self.check(name):
+                self.assertIn("1 more validator may fail", text)
+        self.pay()
+        processes.pop("bern-sentry").terminate()
+        del processes["bern"]
+        self.pay()
+        for name in processes:
+            self.await_tolerance(name, 0, ["bern"])
+            self.assertEqual(self.program.status(name)["notices"], [])
+
+    def test_a_sentry_that_two_validators_share_leaves_no_tolerance(self):
+        sentry_of = {"paris": "paris-sentry", "rome": "rome-sentry", "oslo": "oslo-sentry", "bern": "oslo-sentry"}
+        for name in self.start(sentry_of):
+            self.await_tolerance(name, 0)
+        [notice] = eventually("a sentry gives the reason", lambda: self.program.status("paris-sentry")["notices"])
+        self.assertIn("a sentry of its own", notice)
+        self.assertNotIn("ports", notice)
+        for text in self.check("paris"):
+            self.assertIn("one more failure can stop the chain", text)
