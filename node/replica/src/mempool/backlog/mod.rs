@@ -5,18 +5,22 @@
 //! of acceptance. In a long one, accounts take turns, each with the same number of bytes
 //! (self-clocked fair queueing; Golestani, 1994). So a payment does not wait behind an import.
 //!
-//! A transaction overtakes older ones only if a dry run shows that it succeeds without them.
-//! Otherwise its turn goes to the oldest, which may be the one that funds it. Transactions from before
-//! a restart or a restore overtake none.
+//! A transaction overtakes older ones only if a dry run shows that it succeeds without them, or if
+//! none of them can change its outcome ([`dependencies`]). So an overdraft does not hold up its
+//! sender's next payment. Otherwise its turn goes to the oldest, which may be the one that funds it.
+//! Transactions from before a restart or a restore overtake none.
+
+mod dependencies;
 
 use super::{
     Mempool, Source,
     queue::{Announcement, PendingTransaction},
 };
 use crate::digest_map::DigestMap;
+use dependencies::Dependencies;
 use ledger::{
     hash::{Address, TxId},
-    state::{Execution, State},
+    state::{Execution, State, long::is_large},
     transaction::VerifiedTransaction,
     units::{Height, Nonce, TimestampMs},
 };
@@ -26,6 +30,10 @@ use std::collections::BTreeSet;
 const SHORT_BYTES_MAX: u64 = 64 << 10;
 /// A dry run covers at least this many bytes of held transactions, so that few are needed.
 const DRY_RUN_BYTES_MIN: u64 = 16 << 10;
+/// A release searches one older operation for every so many bytes that the links have room for, up
+/// to the maximum. An operation can cost a read of the state, and the replica waits meanwhile.
+const BYTES_PER_SEARCHED_OPERATION: u64 = 4;
+const SEARCHED_OPERATIONS_MAX: u64 = 2048;
 /// The longest pause between two announcements of a transaction, in ticks of their timer.
 const PAUSE_TICKS_MAX: u64 = 8;
 
@@ -59,6 +67,18 @@ struct HeldAccount {
     cleared_to: Nonce,
     /// No dry run is tried before the chain has this height.
     retry_at: Height,
+    search: DependencySearch,
+}
+
+/// How far the older held transactions are known not to change the outcome of one transaction.
+#[derive(Debug, Default)]
+struct DependencySearch {
+    /// The arrival of that transaction.
+    of: u64,
+    /// The next arrival to look at.
+    next: u64,
+    /// The older transaction at which the search has stopped, until that one is released.
+    waits_for: Option<u64>,
 }
 
 impl Backlog {
@@ -153,6 +173,7 @@ impl Mempool {
             head,
             now,
             has_run_program: false,
+            searches_left: search_budget(bytes, head),
         };
         let mut released = Vec::new();
         let mut released_bytes = 0;
@@ -223,8 +244,19 @@ impl Mempool {
             };
             account.first_held = first.transaction.nonce;
             let all = queue.values().map(|pending| &pending.transaction);
+            let transaction_at = |arrival| {
+                let (sender, nonce) = self.by_arrival.get(&arrival)?;
+                Some(&self.senders.get(sender)?.pending.get(nonce)?.transaction)
+            };
             let may_go = first.arrival == oldest
-                || first.arrival >= backlog.restored_to && dry_runs.clear(&mut account, all);
+                || first.arrival >= backlog.restored_to
+                    && (dry_runs.clear(&mut account, all)
+                        || dry_runs.is_independent(
+                            first,
+                            &mut account.search,
+                            &backlog.held,
+                            transaction_at,
+                        ));
             let next = if may_go { held.next() } else { Some(first) };
             backlog.virtual_time = time;
             if let Some(next) = next {
@@ -308,12 +340,22 @@ impl Mempool {
     }
 }
 
+fn search_budget(bytes: u64, head: &State) -> u64 {
+    // Every dry run fails while protocol 10 limits the pieces, so the search would never pause.
+    if head.rules().limits_pieces && is_large(head.tree().totals()) {
+        return 0;
+    }
+    SEARCHED_OPERATIONS_MAX.min(bytes.div_ceil(BYTES_PER_SEARCHED_OPERATION))
+}
+
 /// The dry runs of one [`Mempool::release`].
 struct DryRuns<'a> {
     head: &'a State,
     now: TimestampMs,
     /// A call of a program can take long, so only one is run.
     has_run_program: bool,
+    /// How many older operations [`Self::is_independent`] may still look at.
+    searches_left: u64,
 }
 
 impl DryRuns<'_> {
@@ -351,6 +393,52 @@ impl DryRuns<'_> {
             }
         }
         account.first_held < account.cleared_to
+    }
+
+    /// Whether no older held transaction can change the outcome of `pending`. A long search takes
+    /// several releases, and returns false until it is complete.
+    fn is_independent<'t>(
+        &mut self,
+        pending: &PendingTransaction,
+        search: &mut DependencySearch,
+        held: &BTreeSet<u64>,
+        transaction_at: impl Fn(u64) -> Option<&'t VerifiedTransaction>,
+    ) -> bool {
+        if search.of != pending.arrival {
+            *search = DependencySearch {
+                of: pending.arrival,
+                ..DependencySearch::default()
+            };
+        }
+        if self.searches_left == 0 || search.waits_for.is_some_and(|one| held.contains(&one)) {
+            return false;
+        }
+        self.count_searched(&pending.transaction);
+        let Some(dependencies) = Dependencies::of(&pending.transaction, self.head) else {
+            search.waits_for = held.range(..pending.arrival).next_back().copied();
+            return false;
+        };
+        for &arrival in held.range(search.next..pending.arrival) {
+            let Some(older) = transaction_at(arrival) else {
+                continue;
+            };
+            search.next = arrival + 1;
+            self.count_searched(older);
+            let mut operations = older.operations.iter();
+            if operations.any(|operation| dependencies.may_be_changed_by(operation, self.head)) {
+                search.waits_for = Some(arrival);
+                return false;
+            }
+            if self.searches_left == 0 {
+                return false;
+            }
+        }
+        true
+    }
+
+    fn count_searched(&mut self, transaction: &VerifiedTransaction) {
+        let operations = transaction.operations.len() as u64;
+        self.searches_left = self.searches_left.saturating_sub(operations);
     }
 }
 

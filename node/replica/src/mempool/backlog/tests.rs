@@ -8,7 +8,7 @@ use ledger::{
     state::{Execution, State},
     test_chain::{self, key},
     transaction::{Operation, VerifiedTransaction},
-    units::{Amount, Height, TimestampMs},
+    units::{Amount, Height, TimestampMs, Version},
     untrusted::Untrusted,
 };
 
@@ -33,12 +33,30 @@ fn state() -> State {
 }
 
 fn transfer(from: u8, nonce: u64, to: u8, amount: u64) -> VerifiedTransaction {
-    let operations = vec![Operation::Transfer {
-        to: key(to).address(),
-        amount: Amount(amount),
-    }];
-    let signed = test_chain::signed(CHAIN, &key(from), nonce, 100, operations);
+    let (to, amount) = (key(to).address(), Amount(amount));
+    signed(from, nonce, Operation::Transfer { to, amount })
+}
+
+fn signed(from: u8, nonce: u64, operation: Operation) -> VerifiedTransaction {
+    let signed = test_chain::signed(CHAIN, &key(from), nonce, 100, vec![operation]);
     Untrusted::new(signed).verify(&CHAIN).unwrap()
+}
+
+fn put(space: &str, key: u8, expected: Option<u64>) -> Operation {
+    Operation::Put {
+        space: space.into(),
+        key: vec![key],
+        value: vec![0],
+        expected: expected.map(Version),
+    }
+}
+
+/// A space in which the bulk sender and the other account may write.
+fn create_space(space: &str) -> Operation {
+    Operation::CreateSpace {
+        space: space.into(),
+        writers: vec![key(BULK).address(), key(OTHER).address()],
+    }
 }
 
 /// A backlog of 600 payments, of which the 500th funds the poor account. Then `later` arrive.
@@ -89,6 +107,70 @@ fn a_payment_is_gossiped_before_the_backlog_of_another_account() {
     assert_eq!(released.len(), 602);
     assert!(position(&later[1]) < 4, "{}", position(&later[1]));
     assert!(all_succeed(&released), "at {}", position(&later[0]));
+}
+
+#[test]
+fn a_failure_that_no_older_transaction_can_prevent_does_not_delay_the_next_payment() {
+    let failures = [
+        transfer(OTHER, 0, BULK, 200_000),
+        signed(OTHER, 0, put("missing", 1, None)),
+    ];
+    for failure in failures {
+        let later = [failure, transfer(OTHER, 1, BULK, 1)];
+        let released = release(&mut pool_with_backlog(Source::Client, &later), 8_000);
+        assert!(later.iter().all(|one| released.contains(one)), "{later:?}");
+    }
+}
+
+#[test]
+fn a_payment_after_an_overdraft_waits_only_for_the_one_that_funds_it() {
+    let mut pool = pool();
+    let state = state();
+    let overdraft = transfer(POOR, 0, BULK, 500);
+    let (funding, payment) = (transfer(BULK, 300, POOR, 50), transfer(POOR, 1, BULK, 40));
+    let bulk = |nonces: std::ops::Range<u64>| nonces.map(|nonce| transfer(BULK, nonce, 8, 1));
+    let all = (bulk(0..300).chain([overdraft.clone(), funding.clone()]))
+        .chain(bulk(301..1200))
+        .chain([payment.clone()]);
+    for transaction in all {
+        pool.add(transaction, Source::Client, &state).unwrap();
+    }
+    let released = release_slowly(&mut pool);
+    let [overdraft, funding, payment] = [overdraft, funding, payment]
+        .map(|one| released.iter().position(|other| *other == one).unwrap());
+    assert!(overdraft < 4, "{overdraft}");
+    assert!((funding..funding + 50).contains(&payment), "{payment}");
+}
+
+#[test]
+fn a_transaction_waits_for_the_space_record_refund_or_account_that_it_needs() {
+    let before = [
+        signed(OTHER, 0, create_space("s")),
+        signed(OTHER, 1, put("s", 1, None)),
+    ];
+    let state = Execution::run_body(&state(), &before).unwrap().state;
+    let pay = |to: u8, amount| Operation::Transfer {
+        to: key(to).address(),
+        amount,
+    };
+    let balance = state.account(&key(OTHER).address()).unwrap().balance;
+    for (needed, needing) in [
+        (create_space("new"), put("new", 1, None)),
+        (put("s", 2, None), put("s", 2, Some(2))),
+        (put("s", 1, None), pay(BULK, Amount(balance.0 + 1))),
+        (pay(7, Amount(1)), pay(7, balance)),
+    ] {
+        let mut pool = pool();
+        let backlog = (0..600).map(|nonce| transfer(BULK, nonce, 8, 1));
+        for transaction in backlog.chain([signed(BULK, 600, needed), signed(OTHER, 2, needing)]) {
+            pool.add(transaction, Source::Client, &state).unwrap();
+        }
+        let steps = (0..100).flat_map(|_| pool.release(4_000, &state, TimestampMs(0)));
+        let released = Vec::from_iter(steps.map(|(_, one)| one));
+        assert_eq!(released[601].sender(), key(OTHER).address());
+        let outcomes = Execution::run_body(&state, &released).unwrap().outcomes;
+        assert_eq!(outcomes[601].1, Outcome::APPLIED, "{:?}", released[601]);
+    }
 }
 
 #[test]
