@@ -273,7 +273,10 @@ impl<P: Clone + Ord> Joiner<P> {
         loop {
             // One request per peer and round, so that every peer gets its share.
             let mut asked = false;
-            for peer in self.peers.free_providers(&target, now_ms) {
+            for peer in self
+                .peers
+                .first_providers(&target, now_ms, self.config.hedge_ms)
+            {
                 if pending >= pending_max {
                     return;
                 }

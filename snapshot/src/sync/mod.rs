@@ -23,7 +23,8 @@
 //!   [`Config::hedge_ms`]. An answer that is arriving is requested again only from an idle peer, or after
 //!   [`Config::receiving_ms_max`], because a slow link has no room for it twice. A late answer is still accepted. Each peer has a few request slots, and unanswered requests
 //!   occupy them. An answer within [`Config::hedge_ms`] earns two slots, and a later one loses one. So a distant peer
-//!   gets many requests, a slow one few, and an unresponsive one none.
+//!   gets many requests, a slow one few, and an unresponsive one none. Preferred peers are spared while as many
+//!   other peers answer that quickly.
 //! - **Abandon.** The joiner abandons the target and searches again when no peer offers it any more, when no chunk has
 //!   arrived for [`Config::stall_ms`], or when the transfer is too slow. Its chunks then serve as the older
 //!   snapshot, so the next target costs only what is missing or has changed.

@@ -427,6 +427,30 @@ impl<P: Clone + Ord> Peers<P> {
         free.into_iter().map(|(_, name)| name.clone()).collect()
     }
 
+    /// Like [`Self::free_providers`], but without the preferred peers while as many others answer quickly. Those are
+    /// validators, whose uplinks the chain needs.
+    pub(super) fn first_providers(
+        &self,
+        target: &ManifestId,
+        now_ms: u64,
+        quick_ms: u64,
+    ) -> Vec<P> {
+        let providers = || self.peers.values().filter(|p| p.offers(target));
+        let is_quick = |p: &&Peer| {
+            let is_late = |r: &PendingRequest| now_ms >= r.since_ms + quick_ms;
+            p.earned > 0
+                && p.missing_chunks.is_empty()
+                && p.failures == 0
+                && !p.requests.iter().any(is_late)
+        };
+        let quick_others = providers().filter(|p| !p.is_preferred).filter(is_quick);
+        let mut free = self.free_providers(target, now_ms);
+        if quick_others.count() >= providers().filter(|p| p.is_preferred).count() {
+            free.retain(|name| !self.preferred.contains(name));
+        }
+        free
+    }
+
     /// Whether a peer can be asked for a chunk: it has not reported it as missing, and has no pending request for it.
     pub(super) fn may_have_chunk(&self, peer: &P, chunk: ChunkId) -> bool {
         self.peers.get(peer).is_some_and(|p| {

@@ -224,3 +224,29 @@ fn a_chunk_that_a_second_peer_has_sent_is_not_requested_again() {
     assert_eq!(send_all(&mut joiner, &repeated[1..], &tree, 3_300).len(), 0);
     assert!(joiner.is_finished());
 }
+
+#[test]
+fn a_validator_is_spared_while_a_follower_answers_quickly() {
+    let tree = tree(4_000, 1);
+    let snapshot = manifest(&tree, 5);
+    let subtrees = tree.split_by_size(CUT);
+    let mut joiner = joiner();
+    joiner.prefer([1].into());
+    for peer in [2, 1] {
+        offer(&mut joiner, 0, peer, &[(5, snapshot.id())]);
+    }
+    let first = wanted_chunks(&answer(&mut joiner, 2_100, 1, &snapshot));
+    let mut answer_as = |peer, index, now_ms| {
+        let request = first
+            .iter()
+            .filter(|(asked, _)| *asked == peer)
+            .nth(index)
+            .unwrap();
+        let subtree = subtrees.iter().find(|one| one.hash() == request.1.id().0);
+        let next = wanted_chunks(&send_at(&mut joiner, request, subtree.unwrap(), now_ms));
+        Vec::from_iter(next.into_iter().map(|(peer, _)| peer))
+    };
+    assert!(answer_as(2, 0, 2_200).contains(&2));
+    assert!(!answer_as(1, 0, 2_200).contains(&1));
+    assert!(answer_as(1, 1, 6_000).contains(&1), "the follower is late");
+}
