@@ -38,11 +38,11 @@ const HEARTBEAT: Duration = Duration::from_secs(1);
 const HEARTBEATS_CACHED: usize = 6;
 /// The number of heartbeats for which a message is announced to peers.
 const HEARTBEATS_ANNOUNCED: usize = 3;
-/// The peers that get an announcement at each heartbeat. Each may request all messages of that time,
-/// so their number must not grow with that of the peers, as it does by default.
-const ANNOUNCED_TO_MAX: usize = 3;
 /// The most peers to which a message is forwarded. Strangers fill every slot that the mesh offers.
 const MESH_PEERS_MAX: usize = 8;
+/// This node builds no mesh for consensus messages and transactions. But it lets so many peers of
+/// earlier releases join one, because they forward only to their mesh.
+const OLDER_MESH_PEERS_MAX: usize = 4;
 /// The maximum time for a verdict on a gossip message. A later verdict has no effect.
 pub const VERDICT_TIMEOUT: Duration = Duration::from_secs(HEARTBEATS_CACHED as u64);
 /// How long duplicates of a message are recognised. This is longer than messages are announced. It is shorter than
@@ -299,6 +299,13 @@ fn gossip(chain: &ChainId, subscribe: bool, for_consensus: bool) -> Result<Gossi
     if for_consensus {
         config.protocol_id_prefix(CONSENSUS_PROTOCOL);
     }
+    for (_, topic) in topics.iter().filter(|(c, _)| *c != Channel::Attestations) {
+        config
+            .mesh_n_for_topic(0, topic.hash())
+            .mesh_n_low_for_topic(0, topic.hash())
+            .mesh_outbound_min_for_topic(0, topic.hash())
+            .mesh_n_high_for_topic(OLDER_MESH_PEERS_MAX + 1, topic.hash());
+    }
     let config = config
         .validation_mode(ValidationMode::Anonymous)
         .validate_messages()
@@ -308,10 +315,11 @@ fn gossip(chain: &ChainId, subscribe: bool, for_consensus: bool) -> Result<Gossi
         .history_length(HEARTBEATS_CACHED)
         .history_gossip(HEARTBEATS_ANNOUNCED)
         .duplicate_cache_time(DUPLICATE_CACHE_TIME)
-        // `task::audience` chooses who else gets this node's own messages.
+        // The node names the peers that get its own messages.
         .flood_publish(false)
         .mesh_n_high(MESH_PEERS_MAX)
-        .gossip_lazy(ANNOUNCED_TO_MAX)
+        // Peers would request second copies of what they get on direct streams.
+        .gossip_lazy(0)
         .gossip_factor(0.0)
         // Peers that were removed from the mesh can return soon, since small networks have no others.
         .prune_backoff(Duration::from_secs(10))

@@ -27,6 +27,8 @@ pub(crate) enum Command {
     Publish {
         channel: Channel,
         data: Vec<u8>,
+        /// `None` for all peers.
+        to: Option<Vec<Peer>>,
         done: oneshot::Sender<PublishOutcome>,
     },
     Verdict {

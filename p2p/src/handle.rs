@@ -57,6 +57,14 @@ struct Inner {
     local: Peer,
 }
 
+fn new_edition() -> [u8; EDITION_BYTES] {
+    // The standard library's hasher has a new random seed each time. The number only has to differ from earlier
+    // ones.
+    let seed = RandomState::new().build_hasher().finish();
+    let edition = u32::try_from(seed & 0xffff_ffff).unwrap_or(1).max(1);
+    edition.to_be_bytes()
+}
+
 impl Network {
     /// Starts the network. When this returns, the node listens on every address, and [`Network::listening`] returns
     /// them.
@@ -197,12 +205,28 @@ impl Network {
         self.0.shared.counters.read()
     }
 
-    /// Publishes a message to all peers, of which a crowd of strangers may get it only through others.
-    /// The message is sent even if the [`Publication`] is not awaited.
+    /// Publishes a message to all peers. It is sent even if the [`Publication`] is not awaited.
     ///
     /// Publishing the same content again within [`crate::DUPLICATE_CACHE_TIME`] has no effect.
     pub fn publish(&self, channel: Channel, data: Vec<u8>) -> Result<Publication, PublishError> {
-        self.publish_edition(channel, data, FIRST_EDITION)
+        self.publish_edition(channel, data, FIRST_EDITION, None)
+    }
+
+    /// Like [`Self::publish`] or [`Self::publish_again`], but only to these peers, and to the few of
+    /// earlier releases that have joined this node's mesh.
+    pub fn publish_to(
+        &self,
+        peers: Vec<Peer>,
+        channel: Channel,
+        data: Vec<u8>,
+        is_repeated: bool,
+    ) -> Result<Publication, PublishError> {
+        let edition = if is_repeated {
+            new_edition()
+        } else {
+            FIRST_EDITION
+        };
+        self.publish_edition(channel, data, edition, Some(peers))
     }
 
     /// Publishes a message again, for peers that have connected since or have lost it. For example, votes are repeated
@@ -212,11 +236,7 @@ impl Network {
         channel: Channel,
         data: Vec<u8>,
     ) -> Result<Publication, PublishError> {
-        // The standard library's hasher has a new random seed each time. The number only has to differ from earlier
-        // ones.
-        let seed = RandomState::new().build_hasher().finish();
-        let edition = u32::try_from(seed & 0xffff_ffff).unwrap_or(1).max(1);
-        self.publish_edition(channel, data, edition.to_be_bytes())
+        self.publish_edition(channel, data, new_edition(), None)
     }
 
     fn publish_edition(
@@ -224,6 +244,7 @@ impl Network {
         channel: Channel,
         mut data: Vec<u8>,
         edition: [u8; EDITION_BYTES],
+        to: Option<Vec<Peer>>,
     ) -> Result<Publication, PublishError> {
         let (found, max) = (data.len(), channel.bytes_max());
         if found > max {
@@ -238,6 +259,7 @@ impl Network {
         let command = Command::Publish {
             channel,
             data,
+            to,
             done,
         };
         queue.try_send(command).map_err(|error| match error {

@@ -18,7 +18,7 @@
 //! - **Gossip** is forwarded only after the node has accepted it ([`Network::verdict`]), within [`VERDICT_TIMEOUT`]. A
 //!   message's id is the hash of its channel and content. The same content is delivered only once within about
 //!   [`DUPLICATE_CACHE_TIME`]. Payloads carry the signatures of their authors, so gossip adds none.
-//!   What a crowd of strangers gets of it is bounded, and sent in batches.
+//!   Consensus messages and transactions go to the peers that the node names, which are those of earlier releases.
 //! - **Direct streams** carry consensus messages to one peer, in order ([`Network::send`]). They arrive as
 //!   [`Event::Gossip`], under the same limits, and are never forwarded. [`Network::links`] lists who has one.
 //!   They also carry envelopes in pieces, and probes that the peer acknowledges ([`Network::send_bulk`]).
@@ -54,7 +54,6 @@ mod address_book;
 mod admission;
 mod backlog;
 mod batch_size;
-mod batching;
 mod behaviour;
 mod commands;
 mod config;
@@ -108,7 +107,8 @@ pub use probe::node_at;
 pub use secure_stream::SecureStream;
 pub use shaping::{LinkCut, LinkShape, ShapingRules};
 pub use versions::{
-    JOINING_VERSION, PACING_VERSION, PROTOCOL_VERSION, PROTOCOL_VERSIONS, Software,
+    JOINING_VERSION, PACING_VERSION, PROTOCOL_VERSION, PROTOCOL_VERSIONS, RELAYING_VERSION,
+    Software,
 };
 
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -6,7 +6,6 @@
 use crate::{
     admission::{self, Admission},
     backlog::Backlogs,
-    batching::Crowd,
     layer::Layer,
     shaping::{LinkCut, Shaper},
     short_queue::{WithShortQueue, limit_unsent},
@@ -40,8 +39,6 @@ pub(crate) struct FlowControl {
     pub(crate) backlogs: Backlogs,
     /// How fast strangers are read.
     pub(crate) throttle: Throttle,
-    /// Who gets messages in batches.
-    pub(crate) crowd: Crowd,
     pub(crate) admission: Admission,
     pub(crate) shaper: Shaper,
 }
@@ -79,9 +76,7 @@ pub(crate) fn new(
         .map(move |(peer, muxer), _| {
             let muxer = CloseWithTimeout::default().wrap(muxer);
             let muxer = flow.throttle.layer(peer).wrap(muxer);
-            let muxer = flow.backlogs.layer().wrap(muxer);
-            // Last, or a stream that rests would look like one that the peer does not read.
-            (peer, flow.crowd.layer(peer).wrap(muxer))
+            (peer, flow.backlogs.layer().wrap(muxer))
         })
         .boxed())
 }
@@ -94,6 +89,7 @@ fn tcp_transport()
     tcp::tokio::Transport::new(tcp::Config::default()).map(|stream, _| {
         limit_unacknowledged(&stream.0);
         limit_unsent(&stream.0);
+        prefer_bbr(&stream.0);
         stream
     })
 }
@@ -109,6 +105,23 @@ fn limit_unacknowledged(stream: &tokio::net::TcpStream) {
 /// On other systems dead connections are detected by lost pings, which takes a minute.
 #[cfg(not(target_os = "linux"))]
 fn limit_unacknowledged(_: &tokio::net::TcpStream) {}
+
+/// CUBIC takes each lost packet for congestion, so a distant link with 1 % of loss carries little.
+#[cfg(target_os = "linux")]
+fn prefer_bbr(stream: &tokio::net::TcpStream) {
+    static REPORTED: std::sync::Once = std::sync::Once::new();
+    if let Err(error) = socket2::SockRef::from(stream).set_tcp_congestion(b"bbr") {
+        REPORTED.call_once(|| {
+            tracing::info!(
+                %error,
+                "the kernel does not allow BBR, so links that lose packets are slower; see docs/nodes.md, Bandwidth"
+            );
+        });
+    }
+}
+
+#[cfg(not(target_os = "linux"))]
+fn prefer_bbr(_: &tokio::net::TcpStream) {}
 
 /// A connection that is dropped if closing it takes longer than [`CLOSE_TIMEOUT`].
 #[derive(Default)]

@@ -14,7 +14,7 @@ pub const PROTOCOL_VERSION: u32 = 4;
 /// All versions that this program speaks. Version 5 adds [`crate::Request::Approvals`],
 /// version 6 [`crate::Request::Absence`], version 7 [`crate::Request::Clock`] and
 /// [`crate::Request::Certificates`], version 8 [what joining needs](JOINING_VERSION), version 9
-/// [flow control](PACING_VERSION), and version 10 further messages on direct streams.
+/// [flow control](PACING_VERSION), and version 10 [relays](RELAYING_VERSION).
 pub const PROTOCOL_VERSIONS: RangeInclusive<u32> = PROTOCOL_VERSION..=10;
 /// From this version on, a chunk may come as a patch with its base, and nodes send the genesis,
 /// the past and their records.
@@ -22,6 +22,8 @@ pub const JOINING_VERSION: u32 = 8;
 /// From this version on, direct streams carry envelopes and probes ([`crate::Bulk`]), and a request
 /// for blocks says how many bytes it wants.
 pub const PACING_VERSION: u32 = 9;
+/// From this version on, direct streams also carry heartbeats, and the envelopes of other nodes.
+pub const RELAYING_VERSION: u32 = 10;
 
 /// The only chain protocol of the programs that do not announce one.
 const UNANNOUNCED_CHAIN_PROTOCOL: u32 = 5;

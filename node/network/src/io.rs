@@ -10,6 +10,7 @@ use crate::{
 use ledger::{
     block::Block,
     certificate::Certificate,
+    envelope::EnvelopeId,
     hash::{BlockHash, TxId},
     keys::PublicKey,
     state::entries::ValidatorSets,
@@ -74,6 +75,15 @@ pub enum NetworkInput {
         packet: Packet,
         by_gossip: bool,
     },
+    /// An envelope that a validator has signed. `origin` is the validator, even if its node has
+    /// another key. The encoding is given if the transactions are verified, and may be relayed.
+    Envelope {
+        from: PublicKey,
+        origin: PublicKey,
+        id: EnvelopeId,
+        bytes: Option<Vec<u8>>,
+        by_gossip: bool,
+    },
     Acknowledged {
         from: PublicKey,
         probe: u64,
@@ -104,8 +114,8 @@ pub enum NetworkInput {
 pub enum NetworkEffect {
     Route(Route),
     Transmit(PublicKey, Transmission),
-    /// Give an encoded envelope to gossipsub.
-    PublishEnvelope(Arc<[u8]>),
+    /// Publish an encoded envelope to these peers by gossipsub.
+    PublishEnvelope(Vec<PublicKey>, Arc<[u8]>),
     /// Request the peer's status with the proof of its height, unless such a request is open.
     RequestStatus(PublicKey),
     Request {

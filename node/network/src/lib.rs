@@ -5,36 +5,53 @@
 //! is separate from the replica, so that links stay busy while the replica executes a block.
 //!
 //! - `router` sends and relays consensus messages.
-//! - `envelope_sender` sends transactions, as fast as the links carry them.
+//! - `relay` chooses the paths on which transactions and decided blocks travel.
+//! - `envelope_sender` sends them, as fast as the links carry them.
 //! - `downloads` tracks the data that this node lacks, and `fetcher` chooses whom to ask for it.
 //! - `status` sends heartbeats, and chooses whose height to have proven.
 //!
 //! **Internal.** This API can change in any release. Apps use `tintype-client`.
 
+mod answers;
 mod downloads;
 mod envelope_sender;
+mod feed;
 mod fetcher;
+mod greeting;
 mod io;
 mod packet;
+mod relay;
 mod router;
 mod status;
 
 pub use downloads::BODIES_ASKED_MAX;
 pub use envelope_sender::Transmission;
+pub use feed::{
+    FeedGreeting, FeedId, FeedOffer, FeedPosition, FeedPurpose, FeedSubscription, ShortId,
+};
 pub use fetcher::{FetchVerdict, RequestId};
+pub use greeting::{GREETING_BYTES_MAX, Needs};
 pub use io::{Fetched, NetworkEffect, NetworkInput, Wanted};
-pub use packet::{HEARTBEAT_VERSION, Heartbeat, HeldSummary, Needs, PACING_VERSION, Packet};
+pub use packet::{
+    DecidedBlock, HEARTBEAT_VERSION, Heartbeat, HeldSummary, PACING_VERSION, Packet, RelayRoom,
+};
 pub use router::{PeerLink, Route};
 pub use status::{OwnStatus, STATUS_EVERY};
 
+use answers::AnswerBudget;
 use downloads::Downloads;
-use envelope_sender::{EnvelopePeer, EnvelopeRoute, EnvelopeSender};
+use envelope_sender::EnvelopeSender;
 use ledger::{
+    envelope::EnvelopeId,
     hash::{Address, ChainId},
     keys::{PublicKey, SecretKey, Signature},
     state::entries::ValidatorSets,
 };
-use replica::{Input, NetworkCommand, Pace, message::Message};
+use relay::Relay;
+use replica::{
+    Forwarding, Input, NetworkCommand, Pace,
+    message::{GossipNotice, Message},
+};
 use router::Router;
 use status::StatusExchange;
 use std::{collections::BTreeSet, time::Duration};
@@ -52,9 +69,11 @@ pub fn peers_pause(peers: usize) -> Duration {
 pub struct NetworkCore {
     own: Address,
     router: Router,
+    relay: Relay,
     sender: EnvelopeSender,
     downloads: Downloads,
     status: StatusExchange,
+    answers: AnswerBudget,
     /// The signatures of envelopes that were sent or received on a direct stream. Gossipsub does
     /// not know them, so it does not recognise a relayed copy as a duplicate.
     direct_envelopes: BTreeSet<[u8; 64]>,
@@ -68,9 +87,11 @@ impl NetworkCore {
         Self {
             own: own.address(),
             router: Router::new(&own),
+            relay: Relay::new(own.address()),
             sender: EnvelopeSender::new(key, chain),
             downloads: Downloads::new(&own),
             status: StatusExchange::default(),
+            answers: AnswerBudget::default(),
             direct_envelopes: BTreeSet::new(),
             sender_due: None,
             may_have_new_pace: true,
@@ -80,21 +101,47 @@ impl NetworkCore {
     pub fn step(&mut self, input: NetworkInput, now: Duration) -> Vec<NetworkEffect> {
         let mut effects = Vec::new();
         // Polling reads every link, which would make the cost of a height quadratic.
-        let skips_polling = matches!(
-            input,
-            NetworkInput::Packet {
-                packet: Packet::Message(_) | Packet::Holds(_) | Packet::Heartbeat(_),
-                ..
-            }
-        );
+        let mut skips_polling = match &input {
+            NetworkInput::Packet { packet, .. } => !matches!(
+                packet,
+                Packet::Notice(_) | Packet::Room(_) | Packet::Decided(_)
+            ),
+            NetworkInput::Envelope { origin, .. } => !self.sender.relays(&origin.address()),
+            _ => false,
+        };
         self.handle(input, now, &mut effects);
-        let routes = self.router.take_routes();
-        effects.extend(routes.into_iter().map(NetworkEffect::Route));
+        skips_polling &= !self.update_relay(now);
+        for mut route in self.router.take_routes() {
+            if let Route::Greeting(peer, needs) = &mut route {
+                needs.feeds = self.relay.greeting(peer);
+            }
+            effects.push(NetworkEffect::Route(route));
+        }
+        let blocks = self.relay.release_block(now).into_iter();
+        effects.extend(blocks.map(NetworkEffect::Replica));
+        if let Some(missing) = self.relay.take_due_fetch(now) {
+            self.downloads.want_proposed(missing, now, &mut effects);
+        }
         if !skips_polling {
             self.poll_sender(now, &mut effects);
             self.downloads.poll(now, &mut effects);
         }
         effects
+    }
+
+    /// Passes the decisions of the router and the relay on. Returns whether there were any.
+    fn update_relay(&mut self, now: Duration) -> bool {
+        if let Some(relaying) = self.router.take_relaying() {
+            self.relay.set_votes(relaying);
+        }
+        let Some(update) = self.relay.update(now) else {
+            return false;
+        };
+        self.sender.set_plan(update.plan, now);
+        self.router
+            .set_wants_blocks(self.relay.lacks_block_source());
+        self.router.greet_again(&update.greetings);
+        true
     }
 
     fn handle(&mut self, input: NetworkInput, now: Duration, effects: &mut Vec<NetworkEffect>) {
@@ -107,6 +154,7 @@ impl NetworkCore {
                 incarnation,
             } => {
                 self.router.begin(height, &sets);
+                self.relay.begin(height, now);
                 self.sender.begin(incarnation);
                 self.follow_chain(&sets, now);
                 // The replica has missed the answers that came before its start.
@@ -118,17 +166,32 @@ impl NetworkCore {
                 );
             }
             NetworkInput::Committed(certificate, sets) => {
-                self.router.commit(&certificate, &sets, now);
+                let (proposal, votes) = self.router.commit(&certificate, &sets, now);
+                if let Some(position) = self.sender.own_position() {
+                    self.relay.record_envelope(self.own, position, false, now);
+                }
+                if let Some(block) = self.relay.commit(&certificate, proposal, votes, now) {
+                    self.sender.add_block(block);
+                }
                 self.downloads.commit(certificate.height, now);
                 self.follow_chain(&sets, now);
             }
             NetworkInput::Command(command) => self.execute(command, now, effects),
+            NetworkInput::OwnKey(key) if key.address() == self.own => {}
             NetworkInput::OwnKey(key) => {
                 self.own = key.address();
                 self.router.set_own(&key);
+                self.relay.set_own(self.own);
+                self.sender.set_own(self.own);
             }
-            NetworkInput::OwnStatus(own) => {
+            NetworkInput::OwnStatus(mut own) => {
+                own.is_behind = self.relay.is_catching_up(own.is_behind, now);
+                let is_saturated = self.sender.is_saturated();
                 self.sender.set_behind(own.is_behind);
+                self.relay.set_condition(own.is_behind, is_saturated);
+                self.router.set_saturated(is_saturated);
+                let positions = self.relay.tell_positions(now).into_iter();
+                effects.extend(positions.map(NetworkEffect::Route));
                 let due = self.status.tick(&own);
                 effects.extend(due.heartbeats.into_iter().map(NetworkEffect::Route));
                 effects.extend(due.requests.into_iter().map(NetworkEffect::RequestStatus));
@@ -138,8 +201,7 @@ impl NetworkCore {
                 let new = self.status.set_peers(&links);
                 effects.extend(new.into_iter().map(NetworkEffect::RequestStatus));
                 links.retain(|link| link.receives_gossip);
-                self.sender
-                    .set_peers(links.iter().filter_map(envelope_peer).collect(), now);
+                self.relay.set_links(&links);
                 self.router.set_links(links, now);
             }
             NetworkInput::Disconnected(peer) => {
@@ -150,23 +212,32 @@ impl NetworkCore {
                 from,
                 packet,
                 by_gossip,
-            } => match packet {
-                Packet::Message(message) => self.router.receive(&from, message, by_gossip, now),
-                Packet::Stuck { .. } | Packet::Holds(_) => self.router.help(&from, &packet, now),
-                Packet::Heartbeat(heartbeat) => self.status.receive(&from, &heartbeat),
-                Packet::Notice(notice) => {
-                    effects.extend(
-                        self.sender
-                            .receive(from, notice, now)
-                            .map(NetworkEffect::Replica),
-                    );
+            } => effects.extend(
+                self.receive(from, packet, by_gossip, now)
+                    .map(NetworkEffect::Replica),
+            ),
+            NetworkInput::Envelope {
+                from,
+                origin,
+                id,
+                bytes,
+                by_gossip,
+            } => {
+                let address = origin.address();
+                let position = FeedPosition::of_envelope(&id);
+                self.relay
+                    .record_envelope(address, position, from != origin, now);
+                if let Some(bytes) = bytes.filter(|_| self.sender.relays(&address)) {
+                    let source = (!by_gossip).then_some(from);
+                    self.sender.relay(address, position, bytes.into(), source);
                 }
-            },
+            }
             NetworkInput::Acknowledged { from, probe } => {
                 self.sender.acknowledge(&from, probe, now)
             }
             NetworkInput::Head(head) => {
                 self.status.record_head(head);
+                self.relay.expect_block(&head, now);
                 effects.push(NetworkEffect::Replica(Input::PeerHead(head)));
             }
             NetworkInput::EnvelopesHandled(block) => self.downloads.envelopes_handled(block, now),
@@ -182,12 +253,50 @@ impl NetworkCore {
             NetworkInput::Arrived(id) => fetcher.record_arrival(id, now),
             NetworkInput::Answer(id, answer) => {
                 effects.extend(
+                    self.relay
+                        .record_answer(&answer, now)
+                        .map(NetworkEffect::Replica),
+                );
+                effects.extend(
                     self.downloads
                         .receive(id, answer, now)
                         .map(NetworkEffect::Replica),
                 );
             }
         }
+    }
+
+    fn receive(
+        &mut self,
+        from: PublicKey,
+        packet: Packet,
+        by_gossip: bool,
+        now: Duration,
+    ) -> Option<Input> {
+        match packet {
+            Packet::Message(message) => self.router.receive(&from, message, by_gossip, now),
+            Packet::Stuck { .. } | Packet::Holds(_) => self.router.help(&from, &packet, now),
+            Packet::Heartbeat(heartbeat) => self.status.receive(&from, &heartbeat),
+            Packet::Decided(block) => {
+                if self.relay.receive_block(from, &block, now) {
+                    self.sender.add_block(block);
+                }
+            }
+            Packet::Positions(positions) => self.relay.receive_positions(&from, &positions, now),
+            Packet::Room(room) => self.sender.set_room(&from, &room, now),
+            Packet::Notice(notice) => {
+                return match self.sender.receive(&from, notice, now)? {
+                    GossipNotice::Have(ids) => Some(Input::Announced {
+                        peer: from,
+                        ids,
+                        is_repeated: self.relay.repeats_announcements_of(&from),
+                    }),
+                    GossipNotice::Want(ids) => Some(Input::Wanted { peer: from, ids }),
+                    GossipNotice::Pause(_) | GossipNotice::Backlog(_) => None,
+                };
+            }
+        }
+        None
     }
 
     fn execute(
@@ -210,19 +319,41 @@ impl NetworkCore {
                 transactions,
                 epoch,
             } => self.sender.add(transactions, epoch, now),
+            NetworkCommand::PassOn {
+                peer,
+                transactions,
+                epoch,
+            } => {
+                if let Some(follower) = self.relay.needs_of(&peer) {
+                    self.sender.pass_on(&transactions, epoch, follower);
+                }
+            }
+            // They are probably in the queued blocks, and peers would ask for them in vain.
+            NetworkCommand::Announce(_) if self.relay.has_queued_blocks() => {}
             NetworkCommand::Announce(pending) => self.sender.announce(pending, now),
             NetworkCommand::Ask { peer, ids } => self.sender.ask(&peer, ids),
             NetworkCommand::Resend { peer, transactions } => {
-                self.sender.resend(&peer, transactions)
+                if !transactions.is_empty() && !self.sender.is_held_back(now) {
+                    self.relay.suspect_upstream(&peer, now);
+                }
+                self.sender.resend(&peer, transactions);
             }
-            NetworkCommand::FetchProposed(all) => self.downloads.want_proposed(all, now, effects),
+            NetworkCommand::FetchProposed(all) => {
+                let due = self.relay.defer_fetch(all);
+                self.downloads.want_proposed(due, now, effects);
+            }
+            NetworkCommand::FetchBlocks(missing) if self.relay.brings_block(missing.from, now) => {}
             NetworkCommand::FetchBlocks(missing) => self.downloads.want_blocks(missing, now),
         }
     }
 
     fn follow_chain(&mut self, sets: &ValidatorSets, now: Duration) {
-        self.sender.follow_chain(self.own, &sets.next, now);
-        self.downloads.fetcher.set_validators(&sets.next);
+        self.sender.follow_chain(&sets.next, now);
+        self.relay.set_validators(&sets.next);
+        let is_follower = sets.next.get(&self.own).is_none();
+        self.downloads
+            .fetcher
+            .set_validators(&sets.next, is_follower);
     }
 
     fn poll_sender(&mut self, now: Duration, effects: &mut Vec<NetworkEffect>) {
@@ -230,12 +361,9 @@ impl NetworkCore {
         for signature in outgoing.sealed {
             self.remember_direct(signature);
         }
-        effects.extend(
-            outgoing
-                .published
-                .into_iter()
-                .map(NetworkEffect::PublishEnvelope),
-        );
+        for (peers, envelope) in outgoing.published {
+            effects.push(NetworkEffect::PublishEnvelope(peers, envelope));
+        }
         for (peer, transmission) in outgoing.direct {
             effects.push(NetworkEffect::Transmit(peer, transmission));
         }
@@ -246,10 +374,15 @@ impl NetworkCore {
     /// When [`NetworkInput::Tick`] is due. Each step can change it.
     pub fn next_tick(&self) -> Option<Duration> {
         let fetcher_due = self.downloads.fetcher.next_tick();
-        [self.router.next_tick(), self.sender_due, fetcher_due]
-            .into_iter()
-            .flatten()
-            .min()
+        [
+            self.router.next_tick(),
+            self.relay.next_tick(),
+            self.sender_due,
+            fetcher_due,
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
     /// What the links allow, if that has changed. Call this before each input of the replica.
@@ -257,7 +390,7 @@ impl NetworkCore {
         if !std::mem::take(&mut self.may_have_new_pace) {
             return None;
         }
-        self.sender.take_pace(now)
+        self.sender.take_pace(now, self.relay.relayed_senders(now))
     }
 
     /// Whether an idle replica should be woken for [`Self::take_pace`].
@@ -270,16 +403,44 @@ impl NetworkCore {
         self.router.forwards_gossip_of(peer)
     }
 
-    /// Whether some node may get an envelope or an attestation only if this one forwards it. Its
-    /// origin has sent it to all its peers but a crowd, which fetches what it lacks.
-    pub fn forwards(&self, from: &PublicKey, origin: &PublicKey, is_direct: bool) -> bool {
-        if from != origin {
-            true
-        } else if self.downloads.fetcher.is_validator(origin) {
-            self.router.has_peer_without(&origin.address())
+    /// Whether some node may get a validator's attestation only if gossipsub forwards it from here.
+    pub fn forwards_attestation(&self, from: &PublicKey, validator: &PublicKey) -> bool {
+        from != validator || self.router.has_peer_without(&validator.address())
+    }
+
+    /// Whether some peer may get an envelope only if gossipsub forwards it from here.
+    pub fn forwards_envelope(&self, from: &PublicKey, validator: &PublicKey) -> bool {
+        self.sender.forwards_gossip(from, &validator.address())
+    }
+
+    /// Whether this node has asked a peer for a validator's envelopes.
+    pub fn is_source(&self, peer: &PublicKey, validator: &PublicKey) -> bool {
+        self.relay.is_source(peer, &validator.address())
+    }
+
+    /// What the replica must do with the envelope of a follower that `from` has sent.
+    pub fn forwarding(&self, from: &PublicKey, id: &EnvelopeId) -> Forwarding {
+        self.relay.forwarding(from, id)
+    }
+
+    /// How many bytes of blocks or transactions an answer to this peer should have. 0: refuse it.
+    pub fn answer_bytes_max(&mut self, peer: &PublicKey, now: Duration) -> u64 {
+        if self.limits_answers_to(peer) {
+            let (released, has_free_slot) = (self.sender.released(), self.sender.has_free_slot());
+            self.answers.bytes_max(released, has_free_slot, now)
         } else {
-            !is_direct || self.router.has_peer_beyond(&origin.address())
+            u64::MAX
         }
+    }
+
+    pub fn record_answer(&mut self, peer: &PublicKey, bytes: u64) {
+        if self.limits_answers_to(peer) {
+            self.answers.spend(bytes);
+        }
+    }
+
+    fn limits_answers_to(&self, peer: &PublicKey) -> bool {
+        self.sender.is_saturated() && !self.relay.leads_to_validator(peer)
     }
 
     /// Records the signature of a verified envelope from a direct stream.
@@ -314,17 +475,4 @@ impl NetworkCore {
     pub fn peers_withholding_blocks(&self, now: Duration) -> Vec<PublicKey> {
         self.downloads.peers_withholding_blocks(now)
     }
-}
-
-fn envelope_peer(link: &PeerLink) -> Option<EnvelopePeer> {
-    let route = match link.stream {
-        _ if link.protocol? < PACING_VERSION => EnvelopeRoute::Older,
-        Some(stream) if !link.is_flooding => EnvelopeRoute::Direct(stream),
-        _ => EnvelopeRoute::Gossipsub,
-    };
-    Some(EnvelopePeer {
-        key: link.key,
-        is_configured: link.is_configured,
-        route,
-    })
 }

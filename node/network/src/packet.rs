@@ -1,9 +1,10 @@
-//! What travels on a direct stream: packets, and the greeting that says what a node needs.
+//! The packets that travel on a direct stream.
 
+use crate::feed::{FeedId, FeedPosition, FeedPositions};
 use ledger::{
     certificate::VoteKind,
     codec::{self, CodecError},
-    hash::{Address, BlockHash},
+    hash::{BlockHash, TxId},
     units::{Height, Round, TimestampMs},
     validators::VALIDATORS_MAX,
 };
@@ -13,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The version of the peer protocol that adds [`Packet::Notice`], and envelopes on direct streams.
 pub const PACING_VERSION: u32 = 9;
-/// The version that adds [`Packet::Holds`] and [`Packet::Heartbeat`].
+/// The version that adds the packets from [`Packet::Holds`] on, and feeds.
 pub const HEARTBEAT_VERSION: u32 = 10;
 
 /// Sets of votes that a router holds for one height.
@@ -23,8 +24,6 @@ pub const BITMAPS_MAX: usize = 128;
 const ABSENCE_BYTES_MAX: usize = 15 << 10;
 /// Proposals that a router holds for one height. Each may have 2 MiB.
 pub const PROPOSALS_MAX: usize = 4;
-/// Two sets of validators count at a time.
-const SIGNERS_MAX: usize = 2 * VALIDATORS_MAX;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Packet {
@@ -40,6 +39,61 @@ pub enum Packet {
     /// The sender's height makes no progress, and it asks for the messages that it lacks.
     Holds(HeldSummary),
     Heartbeat(Heartbeat),
+    Decided(DecidedBlock),
+    /// The newest envelopes that the sender has of some feeds.
+    Positions(FeedPositions),
+    Room(RelayRoom),
+}
+
+/// What a node that relays a feed to validators tells its source about its own links.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RelayRoom {
+    pub feed: FeedId,
+    /// The links can take `bytes` beyond this item.
+    pub after: FeedPosition,
+    pub bytes: u64,
+    pub bytes_per_second: u64,
+}
+
+/// An item of the feed of blocks. Nothing in it is verified before the replica gets its messages.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DecidedBlock {
+    /// `None` if the sender has fetched the block.
+    pub proposal: Option<Message>,
+    /// The certificate, as a set of votes.
+    pub votes: Message,
+    /// The feeds that have advanced since the previous block. They contain its transactions.
+    pub positions: FeedPositions,
+}
+
+impl DecidedBlock {
+    pub fn height(&self) -> Height {
+        self.votes.height()
+    }
+
+    /// About the size of its encoding.
+    pub fn bytes(&self) -> u64 {
+        let (ids, certificates) = match &self.proposal {
+            Some(Message::Proposal(_, block)) => (block.transactions.len(), 2),
+            _ => (0, 1),
+        };
+        let votes = certificates * size_of_val(self.votes.votes());
+        let positions = self.positions.len() * size_of::<(FeedId, FeedPosition)>();
+        (ids * size_of::<TxId>() + votes + positions) as u64
+    }
+
+    fn check_bounds(&self) -> Result<(), CodecError> {
+        let has_right_kinds = matches!(self.votes, Message::RoundEnded(_))
+            && matches!(self.proposal, None | Some(Message::Proposal(..)));
+        if !has_right_kinds {
+            return Err(CodecError::Malformed("a block has other messages".into()));
+        }
+        if self.positions.len() > VALIDATORS_MAX {
+            return Err(too_long());
+        }
+        self.proposal.iter().try_for_each(Message::check_bounds)?;
+        self.votes.check_bounds()
+    }
 }
 
 /// The messages of one height that a node has.
@@ -96,7 +150,8 @@ impl Packet {
             Self::Message(Message::Proposal(..)) => "proposal",
             Self::Message(_) => "vote_set",
             Self::Stuck { .. } | Self::Holds(_) => "summary",
-            Self::Notice(_) => "notice",
+            Self::Notice(_) | Self::Positions(_) | Self::Room(_) => "notice",
+            Self::Decided(_) => "block",
             Self::Heartbeat(_) => "heartbeat",
         }
     }
@@ -118,38 +173,14 @@ impl Packet {
             }) if report.len() > ABSENCE_BYTES_MAX => {
                 return Err(too_long());
             }
-            Self::Stuck { .. } | Self::Notice(_) | Self::Holds(_) | Self::Heartbeat(_) => {}
+            Self::Decided(block) => block.check_bounds()?,
+            Self::Positions(all) if all.len() > VALIDATORS_MAX => return Err(too_long()),
+            _ => {}
         }
         Ok(packet)
     }
 }
 
-/// What a node wants from one peer. It holds until the node says something else.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Needs {
-    /// The validators whose messages it wants, each with the number of relays that are behind it.
-    pub signers: BTreeMap<Address, u8>,
-    /// Whether it wants each decided block with its certificate.
-    pub blocks: bool,
-    /// The validators that it is not connected to. Their transactions must be forwarded.
-    pub unreached: BTreeSet<Address>,
-}
-
-impl Needs {
-    /// Decodes the greeting of a peer.
-    ///
-    /// # Errors
-    /// [`CodecError`] if it is malformed, or a list in it is too long.
-    pub fn decode(bytes: &[u8]) -> Result<Self, CodecError> {
-        let needs: Self = codec::decode(bytes, bytes.len())?;
-        if needs.signers.len().max(needs.unreached.len()) <= SIGNERS_MAX {
-            Ok(needs)
-        } else {
-            Err(too_long())
-        }
-    }
-}
-
-fn too_long() -> CodecError {
+pub(crate) fn too_long() -> CodecError {
     CodecError::Malformed("a list is too long".into())
 }

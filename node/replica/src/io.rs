@@ -127,6 +127,8 @@ pub enum Input {
     Announced {
         peer: PublicKey,
         ids: Vec<TxId>,
+        /// Whether this node should announce them in turn.
+        is_repeated: bool,
     },
     /// A peer lacks these of the transactions that this node has announced.
     Wanted {
@@ -138,12 +140,17 @@ pub enum Input {
         from: PublicKey,
         message: Message,
     },
-    /// Transactions that another node has accepted.
+    /// Transactions in the envelope of a validator.
     GossipedTransactions {
         transactions: Vec<VerifiedTransaction>,
         /// The last snapshot height that the node had committed when it accepted them.
         epoch: Height,
-        from_validator: bool,
+    },
+    /// The same for the envelope of a follower.
+    FollowerTransactions {
+        transactions: Vec<VerifiedTransaction>,
+        epoch: Height,
+        forwarding: Forwarding,
     },
     /// Transactions that were requested for a block.
     Bodies(Vec<VerifiedTransaction>),
@@ -158,6 +165,17 @@ pub enum Input {
         /// The blocks in ascending order.
         blocks: Vec<(Arc<Block>, Certificate)>,
     },
+}
+
+/// What a node does with the transactions of a follower that its mempool accepts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Forwarding {
+    /// Other nodes get them in another way.
+    Keep,
+    /// This peer has sent them to a quorum. Send them to all other nodes.
+    PassOn(PublicKey),
+    /// Send them like those of this node's clients.
+    Adopt,
 }
 
 /// The last block that a peer has reported.
@@ -209,6 +227,12 @@ pub enum NetworkCommand {
     FetchBlocks(MissingBlocks),
     /// Gossip these transactions of this node's clients. It had committed the snapshot height `epoch` last when it accepted them.
     Gossip {
+        transactions: Vec<VerifiedTransaction>,
+        epoch: Height,
+    },
+    /// See [`Forwarding::PassOn`].
+    PassOn {
+        peer: PublicKey,
         transactions: Vec<VerifiedTransaction>,
         epoch: Height,
     },

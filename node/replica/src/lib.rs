@@ -60,8 +60,8 @@ mod waiting;
 pub use alarm::Alarm;
 pub use consensus::{ConsensusError, Timeouts, TimerId};
 pub use io::{
-    Committed, Config, Effect, Input, MissingBlocks, MissingData, MissingPart, NetworkCommand, Now,
-    Pace, PeerHead, Start, Timer,
+    Committed, Config, Effect, Forwarding, Input, MissingBlocks, MissingData, MissingPart,
+    NetworkCommand, Now, Pace, PeerHead, Start, Timer,
 };
 pub use journal::{Journal, JournalError};
 #[doc(hidden)]
@@ -315,20 +315,31 @@ impl Replica {
         match input {
             Input::Timer(timer) => self.handle_timer(timer, step)?,
             Input::Pace(pace) => self.set_pace(pace, step.now),
-            Input::Announced { peer, ids } => self.ask_for_announced(peer, ids),
+            Input::Announced {
+                peer,
+                ids,
+                is_repeated,
+            } => self.ask_for_announced(peer, ids, is_repeated),
             Input::Wanted { peer, ids } => self.resend(peer, &ids),
             Input::Message { from, message } => self.receive(from, message, step)?,
             Input::GossipedTransactions {
                 transactions,
                 epoch,
-                from_validator,
             } => {
                 let source = Source::Gossip {
                     epoch,
-                    from_validator,
+                    from_validator: true,
                 };
                 self.receive_bodies(&transactions, step)?;
                 self.add_gossiped_transactions(transactions, source);
+            }
+            Input::FollowerTransactions {
+                transactions,
+                epoch,
+                forwarding,
+            } => {
+                self.receive_bodies(&transactions, step)?;
+                self.add_follower_transactions(transactions, epoch, forwarding, step.now);
             }
             Input::Bodies(transactions) => self.receive_bodies(&transactions, step)?,
             Input::PeerHead(head) => self.receive_peer_head(head),

@@ -20,8 +20,8 @@ pub(super) struct Pacing {
     pub pace: Pace,
     /// The bytes of all transactions that were released since the start.
     released: u64,
-    /// The pages of this node's last report that are not released yet. They go first.
-    pub pages: VecDeque<VerifiedTransaction>,
+    /// The pages of reports that are not released yet: this node's, and adopted ones. They go first.
+    pages: VecDeque<VerifiedTransaction>,
     /// The last released transaction, if it ends beyond the credit.
     in_transit: Option<VerifiedTransaction>,
     /// Whether a peer may have missed everything, so that no announcement should wait longer.
@@ -65,6 +65,15 @@ impl Replica {
             let transactions = same_epoch.iter().map(|(_, one)| one.clone());
             self.gossip(transactions.collect(), same_epoch[0].0);
         }
+    }
+
+    /// Also drops the waiting pages that no block may contain any more.
+    pub(crate) fn queue_pages(&mut self, pages: Vec<VerifiedTransaction>) {
+        self.pacing.pages.retain(|page| {
+            let mut report = page.report().into_iter();
+            report.any(|report| self.state.accepts_report(&page.sender(), report))
+        });
+        self.pacing.pages.extend(pages);
     }
 
     pub(crate) fn release_report(&mut self) {
@@ -120,7 +129,15 @@ impl Replica {
         self.emit(Effect::SetTimer(Timer::Announce, ANNOUNCE_EVERY));
     }
 
-    pub(crate) fn ask_for_announced(&mut self, peer: PublicKey, mut ids: Vec<TxId>) {
+    pub(crate) fn ask_for_announced(
+        &mut self,
+        peer: PublicKey,
+        mut ids: Vec<TxId>,
+        is_repeated: bool,
+    ) {
+        if is_repeated {
+            ids.iter().for_each(|id| self.mempool.adopt_announced(id));
+        }
         ids.retain(|id| self.mempool.get(id).is_none());
         if !ids.is_empty() && !self.mempool.is_full() {
             self.send(NetworkCommand::Ask { peer, ids });

@@ -71,7 +71,7 @@ impl Replica {
             return;
         };
         self.unsigned_report = None;
-        self.pacing.pages = pages.into();
+        self.queue_pages(pages);
         self.release_report();
     }
 

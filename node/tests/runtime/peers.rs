@@ -136,7 +136,10 @@ fn a_transaction_without_an_account_is_not_forwarded() {
         }
         let received = other.next_message(Channel::Transactions).await;
         let received = Envelope::decode(&received).unwrap();
-        assert_eq!(received.claim().id.sequence, 2);
+        assert_eq!(
+            received.claim().transactions,
+            envelope(chain, away, 2).transactions
+        );
     });
     scene.net.stop();
 }

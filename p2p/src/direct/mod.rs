@@ -42,8 +42,6 @@ use std::{
 pub struct Link {
     pub peer: Peer,
     pub is_configured: bool,
-    /// It is a stranger that sends far more useless transactions than the node reads.
-    pub is_flooding: bool,
     /// The version of the peer protocol. `None` until the peer has said which ones it speaks.
     pub protocol: Option<u32>,
     /// Whether it gets consensus messages in any way.

@@ -103,11 +103,11 @@ impl GossipId {
         })
     }
 
-    pub(crate) const fn direct(channel: Channel) -> Self {
+    pub(crate) const fn direct(channel: Channel, bytes: usize) -> Self {
         Self {
             hash: None,
             channel,
-            bytes: 0,
+            bytes,
         }
     }
 

@@ -74,6 +74,10 @@ impl Connections {
         self.0.contains_key(peer)
     }
 
+    pub(super) fn protocol(&self, peer: &PeerId) -> Option<u32> {
+        Some(self.0.get(peer)?.protocol)
+    }
+
     pub(super) fn dialled(&self) -> usize {
         let is_dialled = |peer: &&ConnectedPeer| peer.connections.iter().any(|c| c.outbound);
         self.0.values().filter(is_dialled).count()
@@ -235,7 +239,6 @@ impl Task {
                 receives_gossip,
                 peer: connected.peer,
                 is_configured: configured.contains(id),
-                is_flooding: self.audience.is_flooding(id),
                 protocol: connected.software.is_some().then_some(connected.protocol),
                 direct,
             }

@@ -120,6 +120,7 @@ impl Task {
         &mut self,
         channel: Channel,
         data: Vec<u8>,
+        to: Option<Vec<Peer>>,
         done: oneshot::Sender<PublishOutcome>,
     ) {
         let bytes = data.len();
@@ -127,7 +128,10 @@ impl Task {
         let Some(topic) = topic.map(|(topic, _)| topic.clone()) else {
             return;
         };
-        let audience = self.audience(channel);
+        let audience: Vec<PeerId> = match to {
+            Some(peers) => peers.iter().map(Peer::id).collect(),
+            None => self.swarm.connected_peers().copied().collect(),
+        };
         let published = self.with_audience(channel, &audience, |g| g.publish(topic, data));
         let outcome = match published {
             Ok(_) => PublishOutcome::Sent,
@@ -233,7 +237,7 @@ impl Task {
     }
 
     fn deliver_direct(&mut self, source: PeerId, channel: Channel, data: Vec<u8>) {
-        if !self.deliver(source, GossipId::direct(channel), data) {
+        if !self.deliver(source, GossipId::direct(channel, data.len()), data) {
             add(&self.shared.counters.gossip_dropped, 1);
         }
     }
@@ -269,6 +273,13 @@ impl Task {
         self.send_event(Event::Gossip(gossip))
     }
 
+    /// Reads more slowly from a stranger that keeps sending what the node does not use.
+    pub(super) fn count_useless(&self, peer: PeerId, bytes: usize) {
+        if !self.dialing.is_preferred(&peer) {
+            self.flow.throttle.count(peer, bytes);
+        }
+    }
+
     pub(super) fn on_verdict(&mut self, id: GossipId, from: Peer, verdict: Verdict) {
         let acceptance = match verdict {
             Verdict::Accept => MessageAcceptance::Accept,
@@ -277,7 +288,7 @@ impl Task {
         };
         if let Some(message) = id.to_message_id() {
             let audience = match verdict {
-                Verdict::Accept => self.audience_of_forwarded(),
+                Verdict::Accept => self.audience_of_forwarded(id.channel, &from.id()),
                 _ => Vec::new(),
             };
             self.with_audience(id.channel, &audience, |gossipsub| {
@@ -286,14 +297,15 @@ impl Task {
         }
         match verdict {
             Verdict::Accept => {
-                self.flow.backlogs.gossiped(id.bytes);
+                if !id.is_direct() {
+                    self.flow.backlogs.gossiped(id.bytes);
+                }
                 self.rates.refund(from.id());
             }
             Verdict::Keep => self.rates.refund(from.id()),
             Verdict::Ignore => {
-                let peer = from.id();
-                if id.channel == Channel::Transactions && !self.dialing.is_preferred(&peer) {
-                    self.flow.throttle.count(peer);
+                if id.channel == Channel::Transactions {
+                    self.count_useless(from.id(), id.bytes);
                 }
             }
             Verdict::Reject => {

@@ -64,7 +64,6 @@ struct Task {
     faults: Faults,
     gossip_limiter: GossipLimiter,
     rates: Rates,
-    audience: audience::Audience,
     slow_peers: SlowPeers,
     shared_keys: shared_keys::SharedKeys,
     flow: FlowControl,
@@ -116,7 +115,6 @@ pub(crate) async fn start(
         faults: Faults::new(config.limits.faults_max, config.limits.block_for),
         gossip_limiter: GossipLimiter::default(),
         rates: Rates::new(&config.limits),
-        audience: audience::Audience::default(),
         slow_peers: SlowPeers::default(),
         shared_keys: HashMap::new(),
         flow,
@@ -175,8 +173,9 @@ impl Task {
             Command::Publish {
                 channel,
                 data,
+                to,
                 done,
-            } => self.publish(channel, data, done),
+            } => self.publish(channel, data, to, done),
             Command::Verdict { id, from, verdict } => {
                 if matches!(verdict, Verdict::Accept | Verdict::Keep) {
                     let limiter = &mut self.swarm.behaviour_mut().incoming;
@@ -232,8 +231,6 @@ impl Task {
         self.slow_peers.report(now);
         self.report_shared_keys(now);
         self.flow.throttle.remove_ended();
-        self.update_flooding();
-        self.update_crowd();
         self.publish_links();
         let closed = self.flow.backlogs.enforce();
         add_bytes(&self.shared.counters.connections_unread, closed);

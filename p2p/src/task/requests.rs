@@ -72,6 +72,7 @@ struct Incoming {
 
 /// The node's answer to a request; `None` if the node refuses.
 pub(super) struct NodeAnswer {
+    request_bytes: usize,
     id: InboundRequestId,
     bytes: Option<Vec<u8>>,
 }
@@ -255,7 +256,10 @@ impl Task {
         bytes: &[u8],
         channel: ResponseChannel<Vec<u8>>,
     ) {
-        let refused = |task: &Self| add(&task.shared.counters.requests_in_refused, 1);
+        let refused = |task: &Self| {
+            add(&task.shared.counters.requests_in_refused, 1);
+            task.count_useless(id, bytes.len());
+        };
         let Some(from) = self.announce(id) else {
             return refused(self);
         };
@@ -296,9 +300,11 @@ impl Task {
         }
         self.register(id, request_id, channel);
         let limited = tokio::time::timeout(self.requests.timeout, answered);
+        let request_bytes = bytes.len();
         self.requests.answers.push(Box::pin(async move {
             NodeAnswer {
                 id: request_id,
+                request_bytes,
                 bytes: limited.await.ok().and_then(Result::ok),
             }
         }));
@@ -316,7 +322,12 @@ impl Task {
     pub(super) fn on_answered(&mut self, answered: NodeAnswer) {
         match answered.bytes {
             Some(bytes) => self.answer(answered.id, bytes),
-            None => self.refuse(answered.id),
+            None => {
+                if let Some(incoming) = self.requests.incoming.get(&answered.id) {
+                    self.count_useless(incoming.peer, answered.request_bytes);
+                }
+                self.refuse(answered.id);
+            }
         }
     }
 

@@ -1,4 +1,4 @@
-//! Reads more slowly from strangers whose transactions the node ignores.
+//! Reads more slowly from strangers whose transactions the node ignores, or whose requests it refuses.
 //!
 //! Receiving a message costs time before anything can judge it, on the thread that also carries the
 //! votes. A limit for each peer does not help, because identities cost nothing. So all strangers
@@ -6,8 +6,6 @@
 //! not read until that time. Yamux then holds the sender back. Nobody is disconnected, and answers to
 //! this node's own requests are not delayed. A peer that sends few such messages never pauses, so a
 //! flood does not hold up honest observers, who forward a late envelope now and then.
-//!
-//! A peer that earns the longest pause all by itself is *flooding*, until it has paid its debt.
 
 use crate::{layer::Layer, lock};
 use libp2p::{
@@ -16,7 +14,7 @@ use libp2p::{
     futures::{AsyncRead, AsyncWrite},
 };
 use std::{
-    collections::{HashMap, HashSet},
+    collections::HashMap,
     io,
     pin::Pin,
     sync::{Arc, Mutex},
@@ -29,6 +27,8 @@ use tokio::time::{Instant, Sleep, sleep_until};
 const PAUSE_PER_MESSAGE: Duration = Duration::from_millis(4);
 /// A peer may send one useless message in this time without a pause, whatever others do.
 const ALLOWED_EVERY: Duration = Duration::from_millis(50);
+/// A large message counts once more for each of these.
+const BYTES_PER_MESSAGE: usize = 16 << 10;
 /// It can save up its allowance of this time.
 const BURST: Duration = Duration::from_secs(1);
 /// Well below the timeouts of pings and requests.
@@ -49,23 +49,22 @@ struct Debt {
     /// When the peer's own allowance has paid for its messages.
     paid_at: Instant,
     paused_until: Instant,
-    is_flooding: bool,
 }
 
 impl Throttle {
     /// Counts a useless message of a stranger.
-    pub(crate) fn count(&self, peer: PeerId) {
+    pub(crate) fn count(&self, peer: PeerId, bytes: usize) {
+        let messages = u32::try_from(1 + bytes / BYTES_PER_MESSAGE).unwrap_or(1);
         let (mut pauses, now) = (lock(&self.0), Instant::now());
         let until = pauses.clock.map_or(now, |clock| clock.max(now));
-        pauses.clock = Some((until + PAUSE_PER_MESSAGE).min(now + PAUSE_MAX));
+        pauses.clock = Some((until + PAUSE_PER_MESSAGE * messages).min(now + PAUSE_MAX));
         let before = pauses.peers.get(&peer);
         let paid_at = before.map_or(now, |debt| debt.paid_at);
-        let paid_at = (paid_at.max(now) + ALLOWED_EVERY).min(now + BURST + PAUSE_MAX);
+        let paid_at = (paid_at.max(now) + ALLOWED_EVERY * messages).min(now + BURST + PAUSE_MAX);
         let beyond_burst = (paid_at - now).saturating_sub(BURST);
         let debt = Debt {
             paid_at,
             paused_until: until.min(now + beyond_burst),
-            is_flooding: beyond_burst == PAUSE_MAX || before.is_some_and(|debt| debt.is_flooding),
         };
         pauses.peers.insert(peer, debt);
     }
@@ -73,12 +72,6 @@ impl Throttle {
     pub(crate) fn remove_ended(&self) {
         let now = Instant::now();
         lock(&self.0).peers.retain(|_, debt| debt.paid_at > now);
-    }
-
-    pub(crate) fn flooding(&self) -> HashSet<PeerId> {
-        let pauses = lock(&self.0);
-        let flooding = pauses.peers.iter().filter(|(_, debt)| debt.is_flooding);
-        flooding.map(|(peer, _)| *peer).collect()
     }
 
     fn paused_until(&self, peer: &PeerId) -> Option<Instant> {

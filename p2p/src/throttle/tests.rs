@@ -20,8 +20,8 @@ async fn time_to_read(throttle: &Throttle, peer: PeerId) -> Duration {
 async fn strangers_share_one_rate_of_useless_messages() {
     let throttle = Throttle::default();
     let [first, second, useful] = [(); 3].map(|()| PeerId::random());
-    (0..250).for_each(|_| throttle.count(first));
-    (0..126).for_each(|_| throttle.count(second));
+    (0..250).for_each(|_| throttle.count(first, 0));
+    (0..126).for_each(|_| throttle.count(second, 0));
     assert_eq!(time_to_read(&throttle, useful).await, Duration::ZERO);
     let waited = time_to_read(&throttle, second).await;
     assert_eq!(waited, PAUSE_PER_MESSAGE * 375);
@@ -32,11 +32,11 @@ async fn strangers_share_one_rate_of_useless_messages() {
 async fn a_few_useless_messages_cost_nothing_and_a_pause_ends() {
     let (throttle, peer) = (Throttle::default(), PeerId::random());
     for _ in 0..100 {
-        throttle.count(peer);
+        throttle.count(peer, 0);
         assert_eq!(time_to_read(&throttle, peer).await, Duration::ZERO);
         tokio::time::advance(PAUSE_PER_MESSAGE).await;
     }
-    (0..100_000).for_each(|_| throttle.count(peer));
+    (0..100_000).for_each(|_| throttle.count(peer, 0));
     assert_eq!(time_to_read(&throttle, peer).await, PAUSE_MAX);
     tokio::time::advance(BURST).await;
     throttle.remove_ended();
@@ -48,25 +48,16 @@ async fn a_flood_does_not_pause_a_peer_with_a_few_late_messages() {
     let throttle = Throttle::default();
     let [flooding, honest] = [(); 2].map(|()| PeerId::random());
     for _ in 0..10 {
-        (0..5000).for_each(|_| throttle.count(flooding));
-        (0..20).for_each(|_| throttle.count(honest));
+        (0..5000).for_each(|_| throttle.count(flooding, 0));
+        (0..20).for_each(|_| throttle.count(honest, 0));
         assert_eq!(time_to_read(&throttle, honest).await, Duration::ZERO);
         tokio::time::advance(BURST).await;
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_peer_is_flooding_until_it_has_paid_and_a_burst_is_no_flood() {
-    let throttle = Throttle::default();
-    let [flooding, honest] = [(); 2].map(|()| PeerId::random());
-    (0..5000).for_each(|_| throttle.count(flooding));
-    (0..79).for_each(|_| throttle.count(honest));
-    assert_eq!(throttle.flooding(), [flooding].into());
-    tokio::time::advance(PAUSE_MAX).await;
-    throttle.count(flooding);
-    throttle.remove_ended();
-    assert_eq!(throttle.flooding(), [flooding].into());
-    tokio::time::advance(2 * BURST).await;
-    throttle.remove_ended();
-    assert_eq!(throttle.flooding(), [].into());
+async fn a_few_large_messages_pause_their_sender() {
+    let (throttle, peer) = (Throttle::default(), PeerId::random());
+    (0..8).for_each(|_| throttle.count(peer, 1 << 20));
+    assert!(time_to_read(&throttle, peer).await > BURST);
 }

@@ -102,24 +102,3 @@ async fn a_preferred_peer_is_dialled_although_enough_others_are_connected() {
     node.network.prefer(vec![validator.peer()]);
     node.connected(validator.peer()).await;
 }
-
-#[tokio::test]
-async fn a_stranger_whose_transactions_are_all_useless_is_reported_as_flooding() {
-    let mut new = direct_node(1, &[]).await;
-    let old = Node::new(2, &[new.address()]).await;
-    link_where(&old, |_| true).await;
-    assert!(!link_where(&new, |_| true).await.is_flooding);
-    for number in 0..200_u8 {
-        let sent = old.network.publish(Channel::Transactions, vec![number]);
-        sent.unwrap();
-    }
-    let mut received = Vec::new();
-    for _ in 0..200 {
-        received.push(new.gossip().await);
-    }
-    for gossip in received {
-        new.network.verdict(gossip.id, gossip.from, Verdict::Ignore);
-    }
-    link_where(&new, |link| link.is_flooding).await;
-    link_where(&new, |link| !link.is_flooding).await;
-}

@@ -5,7 +5,7 @@ use crate::{
     net::{Node, config, eventually},
     pressure::closed,
 };
-use p2p::{Channel, Event, PublishOutcome, Verdict};
+use p2p::{Channel, PublishOutcome, Verdict};
 
 /// 64 silent connections from four addresses. Whenever one is closed, the attacker opens a new one.
 #[tokio::test]
@@ -111,28 +111,21 @@ async fn connect_crowd(node: &mut Node) -> Vec<(Cable, Node)> {
     peers
 }
 
-/// So many envelopes do not all go to each stranger, but that costs no vote.
 #[tokio::test]
-async fn a_validator_in_a_crowd_gets_every_message_and_strangers_get_each_vote() {
+async fn only_the_named_peers_get_a_message() {
     let mut node = Node::new(1, &[]).await;
-    let mut validator = Node::new(2, &[node.address()]).await;
-    node.network.prefer(vec![validator.peer()]);
-    node.connected(validator.peer()).await;
     let mut peers = connect_crowd(&mut node).await;
-    for number in 0..400_u16 {
-        let envelope = number.to_be_bytes();
-        let published = node.network.publish(Channel::Transactions, envelope.into());
+    for channel in [Channel::Consensus, Channel::Transactions] {
+        let named = vec![peers[0].1.peer()];
+        let published = node
+            .network
+            .publish_to(named, channel, b"one".into(), false);
         assert_eq!(published.expect("queued").await, PublishOutcome::Sent);
-        validator.expect_gossip(&envelope, Verdict::Keep).await;
-    }
-    for vote in [b"one", b"two"] {
-        let published = node.network.publish(Channel::Consensus, vote.into());
+        let published = node.network.publish(channel, b"all".into());
         assert_eq!(published.expect("queued").await, PublishOutcome::Sent);
-    }
-    for (_, stranger) in &mut peers {
-        for vote in [b"one", b"two"] {
-            let is_vote = |event| matches!(event, Event::Gossip(g) if g.data == vote).then_some(());
-            stranger.wait("vote", is_vote).await;
+        peers[0].1.expect_gossip(b"one", Verdict::Keep).await;
+        for (_, peer) in &mut peers {
+            peer.expect_gossip(b"all", Verdict::Keep).await;
         }
     }
 }

@@ -68,7 +68,7 @@ impl Simulation {
         let limited = self.world.bandwidth.bottleneck(from, to, self.nodes.len());
         let Some((number, bits_per_second)) = limited else {
             if self.has_load() {
-                self.report.bytes_sent += with_headers(packet.bytes() + FRAME_HEADER_BYTES);
+                self.record_sent(from, with_headers(packet.bytes() + FRAME_HEADER_BYTES));
             }
             return self.schedule(delay_us, Event::Arrive { from, to, packet });
         };
@@ -121,7 +121,7 @@ impl Simulation {
         }
         let bytes = with_headers(bytes);
         let took_us = bytes * 8_000_000 / bottleneck.bits_per_second;
-        self.report.bytes_sent += bytes;
+        self.record_sent(from, bytes);
         for (packet, delay_us) in arrivals {
             self.schedule(took_us + delay_us, Event::Arrive { from, to, packet });
         }

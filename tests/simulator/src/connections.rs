@@ -22,15 +22,11 @@ impl Simulation {
                 continue;
             }
             let number = self.next_number();
-            let older = self
-                .world
-                .older_peer
-                .filter(|_| a.max(b) + 1 == self.world.nodes);
-            let protocol = older.unwrap_or(HEARTBEAT_VERSION);
+            let protocol = self.older_protocol(a, b).unwrap_or(HEARTBEAT_VERSION);
             for (node, peer) in [(a, b), (b, a)] {
                 let link = PeerLink {
                     key: self.nodes[peer].public_key,
-                    is_configured: peer < self.world.genesis_validators(),
+                    is_configured: self.is_configured(node, peer),
                     stream: (protocol >= DIRECT_VERSION).then_some(number),
                     protocol: Some(protocol),
                     receives_gossip: true,
@@ -43,6 +39,12 @@ impl Simulation {
                 self.schedule_report(node);
             }
         }
+    }
+
+    /// The version of the peer protocol between two nodes, unless it is the newest.
+    pub(super) fn older_protocol(&self, a: usize, b: usize) -> Option<u32> {
+        let older = self.world.older_peer;
+        older.filter(|_| a.max(b) + 1 == self.world.nodes)
     }
 
     /// Connects the nodes between which a link is up that was down `before`.
@@ -95,7 +97,6 @@ const fn silent_peer(number: u8) -> PeerLink {
     PeerLink {
         key: PublicKey([number; 32]),
         is_configured: false,
-        is_flooding: false,
         stream: None,
         needs: None,
         protocol: None,

@@ -55,7 +55,27 @@ impl Simulation {
         self.update_pace(node)
     }
 
-    /// Like [`Self::drive`], but returns the replica's inputs. Its own effects cause none.
+    /// Like [`Self::drive`], but queues the replica's inputs, which may be in the middle of a step.
+    pub(super) fn drive_from_replica(
+        &mut self,
+        node: usize,
+        input: NetworkInput,
+    ) -> Result<(), Violation> {
+        let started = self.nodes[node].started;
+        for input in self.step_core(node, input)? {
+            self.schedule(
+                0,
+                Event::FromCore {
+                    node,
+                    started,
+                    input,
+                },
+            );
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::drive`], but returns the replica's inputs.
     pub(super) fn step_core(
         &mut self,
         node: usize,
@@ -69,17 +89,18 @@ impl Simulation {
         for effect in self.nodes[node].driver.core.step(input, now) {
             match effect {
                 NetworkEffect::Route(route) => self.route(node, route),
-                NetworkEffect::Transmit(peer, Transmission::Notice(notice)) => {
-                    let notice = node_network::Packet::Notice(notice);
-                    self.route(node, Route::Direct(vec![peer], vec![notice.into()]));
+                NetworkEffect::Transmit(_, sent) if self.drops_relayed(node, &sent) => {}
+                NetworkEffect::Transmit(peer, Transmission::Packet(packet)) => {
+                    self.route(node, Route::Direct(vec![peer], vec![packet]));
                 }
                 NetworkEffect::Transmit(peer, transmission) => {
                     for to in self.nodes_of(&peer) {
-                        self.send(node, to, Packet::Envelopes(transmission.clone()));
+                        let held_us = self.relay_delay_us(node, &transmission);
+                        self.send_late(node, to, Packet::Envelopes(transmission.clone()), held_us);
                     }
                 }
-                NetworkEffect::PublishEnvelope(bytes) => {
-                    self.publish(node, &GossipPayload::Envelope(bytes))
+                NetworkEffect::PublishEnvelope(to, bytes) => {
+                    self.publish(node, &to, &GossipPayload::Envelope(bytes))
                 }
                 NetworkEffect::RequestStatus(peer) => self.request_status(node, peer),
                 NetworkEffect::Request {
@@ -140,17 +161,18 @@ impl Simulation {
                         .for_each(|one| self.send_direct(node, to, one));
                 }
             }
-            Route::Greeting(peer, needs) => {
+            Route::Greeting(peer, mut needs) => {
+                self.falsify_offers(node, &mut needs);
                 for to in self.nodes_of(&peer) {
                     let packet = Packet::Greeting(self.next_number(), needs.clone());
                     self.send_reliably(node, to, packet);
                 }
             }
-            Route::Gossip { packet, .. } => {
+            Route::Gossip { to, packet, .. } => {
                 if let node_network::Packet::Message(message) = &*packet
                     && !self.withholds(node)
                 {
-                    self.publish(node, &GossipPayload::Message(message.clone().into()));
+                    self.publish(node, &to, &GossipPayload::Message(message.clone().into()));
                 }
             }
         }
@@ -163,7 +185,10 @@ impl Simulation {
                 self.send_forged_copy(to, message);
                 self.send(from, to, Packet::Consensus(message.clone()));
             }
-            other => self.send(from, to, Packet::Direct(other.clone())),
+            other => {
+                let packet = self.falsify_positions(from, other.clone());
+                self.send(from, to, Packet::Direct(packet));
+            }
         }
     }
 

@@ -68,7 +68,7 @@ impl Simulation {
         }
         if is_relayed {
             let packet = Packet::Message(message.clone());
-            self.step_core(
+            self.drive_from_replica(
                 node,
                 NetworkInput::Packet {
                     from,
@@ -189,9 +189,10 @@ impl Simulation {
             }
             Effect::Committed(committed) => {
                 self.check_commit(node, &committed)?;
+                self.record_lag(node, committed.certificate.height);
                 self.record_block_statuses(node, &committed.block);
                 let sets = committed.executed.state.validators().clone();
-                self.step_core(
+                self.drive_from_replica(
                     node,
                     NetworkInput::Committed(committed.certificate.clone(), sets),
                 )?;
@@ -212,7 +213,7 @@ impl Simulation {
             }
             Effect::Alarm(alarm) => return Err(self.unexpected(node, format!("{alarm:?}"))),
             Effect::Fault { peer, what } => {
-                self.step_core(node, NetworkInput::Verdict(peer, FetchVerdict::Invalid))?;
+                self.drive_from_replica(node, NetworkInput::Verdict(peer, FetchVerdict::Invalid))?;
                 let peer = self.nodes.iter().position(|other| other.public_key == peer);
                 self.check_accusation(node, peer.unwrap_or(usize::MAX), &what)?;
             }
@@ -243,14 +244,14 @@ impl Simulation {
                 }
                 self.remember_gossiped(&*transactions);
             }
+            NetworkCommand::PassOn { transactions, .. } => self.remember_gossiped(&*transactions),
             NetworkCommand::Announce(transactions)
             | NetworkCommand::Resend { transactions, .. } => {
                 self.remember_gossiped(transactions.iter().map(|(_, one)| one));
             }
             _ => {}
         }
-        self.step_core(node, NetworkInput::Command(command))
-            .map(drop)
+        self.drive_from_replica(node, NetworkInput::Command(command))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::{
     Event, Simulation, Violation,
-    network::{Answer, Packet},
+    network::{Answer, Packet, bytes_of},
 };
 use ledger::{block::CommittedBlock, keys::PublicKey, units::Height};
 use node_network::{Fetched, Heartbeat, NetworkInput, OwnStatus, RequestId, STATUS_EVERY, Wanted};
@@ -13,6 +13,8 @@ use std::sync::Arc;
 
 /// Most blocks in one answer.
 const BLOCKS_AT_ONCE: usize = 16;
+/// The blocks whose transactions a node finds by their ids.
+const RECENT_BLOCKS: u64 = 256;
 /// No back-off lets a node send one peer the same request more often within a second.
 const REPEATS_PER_SECOND_MAX: u64 = 8;
 
@@ -99,7 +101,7 @@ impl Simulation {
             .iter()
             .map(|peer| self.nodes[*peer].public_key)
             .collect();
-        self.step_core(
+        self.drive_from_replica(
             node,
             NetworkInput::Fetch {
                 ticket,
@@ -107,7 +109,6 @@ impl Simulation {
                 holders,
             },
         )
-        .map(drop)
     }
 
     pub(super) fn request_status(&mut self, node: usize, peer: PublicKey) {
@@ -168,7 +169,35 @@ impl Simulation {
         self.drive(node, NetworkInput::OwnStatus(own))
     }
 
-    pub(super) fn answer(&mut self, node: usize, wanted: Fetch) -> Option<Answer> {
+    /// Answers a request, with no more blocks and transactions than the node's core allows.
+    pub(super) fn answer(&mut self, node: usize, asker: usize, wanted: Fetch) -> Option<Answer> {
+        if !matches!(
+            wanted,
+            Fetch::Data(Wanted::Blocks { .. } | Wanted::Bodies(_))
+        ) {
+            return self.read_answer(node, wanted);
+        }
+        let asker = self.nodes[asker].public_key;
+        let now = self.elapsed();
+        let bytes_max = self.nodes[node].driver.core.answer_bytes_max(&asker, now);
+        if bytes_max == 0 {
+            return Some(Answer::Data(Fetched::Failed));
+        }
+        let mut answer = self.read_answer(node, wanted)?;
+        if let Answer::Data(fetched) = &mut answer {
+            while bytes_of(fetched) > bytes_max
+                && let Fetched::Blocks(blocks) = fetched
+                && blocks.len() > 1
+            {
+                blocks.pop();
+            }
+            let core = &mut self.nodes[node].driver.core;
+            core.record_answer(&asker, bytes_of(fetched));
+        }
+        Some(answer)
+    }
+
+    fn read_answer(&mut self, node: usize, wanted: Fetch) -> Option<Answer> {
         let disk = &self.nodes[node].disk;
         let replica = self.nodes[node].replica.as_ref();
         Some(match wanted {
@@ -191,8 +220,17 @@ impl Simulation {
                 Answer::Data(found.map_or(Fetched::Nothing, Fetched::Proposal))
             }
             Fetch::Data(Wanted::Bodies(missing)) => {
-                let body = |id| replica?.transaction(id).cloned();
-                Answer::Data(Fetched::Bodies(missing.iter().filter_map(body).collect()))
+                let recent = Height(disk.height().0.saturating_sub(RECENT_BLOCKS)).next();
+                let blocks = disk.blocks_from(recent.max(disk.earliest_block())).iter();
+                let committed = blocks
+                    .flat_map(|c| &c.block.transactions)
+                    .map(|one| one.id());
+                let committed = committed.filter(|id| missing.binary_search(id).is_ok());
+                let committed = committed.filter_map(|id| self.gossiped.get(&id).cloned());
+                let pending = missing
+                    .iter()
+                    .filter_map(|id| replica?.transaction(id).cloned());
+                Answer::Data(Fetched::Bodies(pending.chain(committed).collect()))
             }
             Fetch::Data(Wanted::Blocks { from: height, max }) => {
                 let block = |c: &Arc<CommittedBlock>| {
@@ -249,7 +287,7 @@ impl Simulation {
             ) => Ok(()),
             (Answer::Objects(wanted, objects), id) => {
                 if let Some(id) = id {
-                    self.step_core(asker, NetworkInput::Answer(id, Fetched::ForCaller))?;
+                    self.drive_from_replica(asker, NetworkInput::Answer(id, Fetched::ForCaller))?;
                 }
                 self.receive_objects(asker, peer, wanted, objects)
             }

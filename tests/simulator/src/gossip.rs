@@ -1,20 +1,18 @@
 //! Receives envelopes, and models gossipsub.
 //!
-//! A published message goes to all peers. Each takes its first copy, and forwards it to a few more
-//! if its core says so. The simulation remembers what each envelope contains, so that no signature
-//! is verified twice.
+//! A published message goes to the peers that the core names. Each takes its first copy, and
+//! forwards it to its peers of earlier releases if its core says so. The simulation remembers what
+//! each envelope contains, so that no signature is verified twice.
 
 use super::{Simulation, Violation, network::Packet};
-use ledger::{envelope::Envelope, hash::TxId, transaction::VerifiedTransaction};
-use node_network::Transmission;
-use replica::{Input, message::Message};
+use ledger::{envelope::Envelope, hash::TxId, keys::PublicKey, transaction::VerifiedTransaction};
+use node_network::{NetworkInput, Transmission};
+use replica::{Forwarding, Input, message::Message};
 use std::{
     collections::BTreeMap,
     hash::{DefaultHasher, Hash, Hasher},
     sync::Arc,
 };
-
-const MESH_PEERS: usize = 6;
 
 /// All transactions that any node has given to its core.
 pub(super) type Gossiped = BTreeMap<TxId, VerifiedTransaction>;
@@ -26,7 +24,7 @@ pub(super) enum GossipPayload {
 }
 
 impl Simulation {
-    pub(super) fn publish(&mut self, node: usize, payload: &GossipPayload) {
+    pub(super) fn publish(&mut self, node: usize, peers: &[PublicKey], payload: &GossipPayload) {
         let id = match payload {
             GossipPayload::Message(_) => self.next_number(),
             GossipPayload::Envelope(bytes) => {
@@ -36,7 +34,7 @@ impl Simulation {
             }
         };
         if self.nodes[node].driver.seen_gossip.insert(id) {
-            for to in self.others(node) {
+            for to in Vec::from_iter(peers.iter().flat_map(|peer| self.nodes_of(peer))) {
                 self.send(node, to, Packet::Gossip(id, payload.clone()));
             }
         }
@@ -61,9 +59,9 @@ impl Simulation {
             GossipPayload::Envelope(bytes) => self.receive_envelope(from, to, bytes, false)?,
         };
         if is_forwarded && self.nodes[to].replica.is_some() {
-            let after = (to + 1..self.nodes.len()).chain(0..to);
-            let mesh = after.filter(|next| *next != from && self.links[to][*next].is_up);
-            for next in Vec::from_iter(mesh.take(MESH_PEERS)) {
+            let is_older = |next: &usize| self.older_protocol(to, *next).is_some();
+            let older = self.others(to).filter(is_older);
+            for next in Vec::from_iter(older.filter(|next| *next != from)) {
                 self.send(to, next, Packet::Gossip(id, payload.clone()));
             }
         }
@@ -89,12 +87,10 @@ impl Simulation {
             Transmission::Piece {
                 envelope, range, ..
             } if range.end == envelope.len() => {
-                if self.receive_envelope(from, to, &envelope, true)? {
-                    self.publish(to, &GossipPayload::Envelope(envelope));
-                }
+                self.receive_envelope(from, to, &envelope, true)?;
             }
             Transmission::Probe(number) => self.send(to, from, Packet::Acknowledgement(number)),
-            Transmission::Piece { .. } | Transmission::Notice(_) => {}
+            Transmission::Piece { .. } | Transmission::Packet(_) => {}
         }
         self.update_pace(to)
     }
@@ -116,17 +112,40 @@ impl Simulation {
         } else if core.is_copy_of_direct(&envelope.signature) {
             return Ok(false);
         }
-        let is_forwarded = core.forwards(&peer, &envelope.id.origin, is_direct);
-        let verified = envelope
-            .transactions
-            .iter()
-            .map(|one| self.gossiped[&one.id()].clone());
-        let input = Input::GossipedTransactions {
-            transactions: verified.collect(),
-            epoch: envelope.epoch,
-            from_validator: true,
+        let (id, epoch) = (envelope.id, envelope.epoch);
+        let signed = envelope.transactions.iter();
+        let transactions = signed.map(|one| self.gossiped[&one.id()].clone()).collect();
+        let Some(replica) = &self.nodes[to].replica else {
+            return Ok(false);
         };
-        self.step(to, input)?;
-        Ok(is_forwarded)
+        let core = &self.nodes[to].driver.core;
+        let validators = replica.state().next_validators();
+        if validators.get(&id.origin.address()).is_none() {
+            let forwarding = core.forwarding(&peer, &id);
+            self.report.adoptions += u64::from(forwarding == Forwarding::Adopt);
+            let input = Input::FollowerTransactions {
+                transactions,
+                epoch,
+                forwarding,
+            };
+            return self.step(to, input).map(|()| false);
+        }
+        let is_forwarded = !is_direct && core.forwards_envelope(&peer, &id.origin);
+        self.report.relayed_envelopes += u64::from(peer != id.origin);
+        self.step(
+            to,
+            Input::GossipedTransactions {
+                transactions,
+                epoch,
+            },
+        )?;
+        let input = NetworkInput::Envelope {
+            from: peer,
+            origin: id.origin,
+            id,
+            bytes: Some(bytes.to_vec()),
+            by_gossip: !is_direct,
+        };
+        self.drive(to, input).map(|()| is_forwarded)
     }
 }

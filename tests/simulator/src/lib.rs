@@ -3,12 +3,12 @@
 //! Everything follows from a seed, so each failure can be replayed. `docs/reliability.md` lists the
 //! faults and the checks.
 //!
-//! - The world: `world` has the settings, `swarm` chooses them from a seed, `findings` runs many.
+//! - The world: `world` has the settings, `topology` the links, `swarm` chooses them from a seed, `findings` runs many.
 //! - A node: `effects` drives its replica and `sync` its state machines of sync, beside `disk`,
 //!   `clocks`, `machines`, `fetching` and `snapshots`. All that it sends goes through `network` and
 //!   `bandwidth`, as its network core decides (`driver`, `connections`, `gossip`).
 //! - What happens to it: `clients`, `load`, `programs`, `upgrades`, `partitions`, `crashes`,
-//!   `malicious` and `lies`.
+//!   `malicious`, `lies` and `relays`.
 //! - The checks: `chain`, `accepted`, `statuses`, `pictures` and `recovery`.
 
 mod accepted;
@@ -36,10 +36,12 @@ mod pictures;
 mod programs;
 mod random;
 mod recovery;
+mod relays;
 mod snapshots;
 mod statuses;
 mod swarm;
 mod sync;
+mod topology;
 mod upgrades;
 mod world;
 
@@ -52,6 +54,8 @@ pub use origin::{Origin, waiting_with};
 pub use outcome::{RunSummary, Violation};
 pub use programs::SAMPLE_PROGRAM;
 pub use random::Random;
+pub use relays::RelayFault;
+pub use topology::Topology;
 pub use world::{Malice, Outage, World};
 
 use accepted::Accepted;
@@ -111,6 +115,11 @@ enum Event {
         node: usize,
         started: u64,
         input: NetworkInput,
+    },
+    FromCore {
+        node: usize,
+        started: u64,
+        input: Input,
     },
     ReportPeers(usize),
     ReportStatus {
@@ -205,7 +214,8 @@ pub struct Simulation {
     nodes_by_key: BTreeMap<PublicKey, Vec<usize>>,
     /// The events that wait at busy nodes.
     waiting_events: usize,
-    /// By sender and receiver.
+    /// By sender and receiver: whether the topology has a link, and its present state.
+    cables: Vec<Vec<bool>>,
     links: Vec<Vec<Link>>,
     bottlenecks: BTreeMap<usize, Bottleneck>,
     /// `None` unless [`Simulation::run_load`] runs.
@@ -273,6 +283,7 @@ impl Simulation {
             nodes: keys.zip(world.hardware()).map(node).collect(),
             nodes_by_key: BTreeMap::new(),
             waiting_events: 0,
+            cables: world.cables(),
             links: Vec::new(),
             bottlenecks: BTreeMap::new(),
             load: None,
@@ -383,6 +394,8 @@ impl Simulation {
             Event::Timer { node, timer, .. } => self.step(node, Input::Timer(timer))?,
             Event::Drive { node, started, .. } if self.nodes[node].started != started => {}
             Event::Drive { node, input, .. } => self.drive(node, input)?,
+            Event::FromCore { node, started, .. } if self.nodes[node].started != started => {}
+            Event::FromCore { node, input, .. } => self.step(node, input)?,
             Event::ReportPeers(node) => self.report_peers(node)?,
             Event::ReportStatus { node, started } => self.report_status(node, started)?,
             Event::Resume(_) => {}

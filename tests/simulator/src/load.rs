@@ -17,15 +17,28 @@ const VALUE_BYTES_MAX: u64 = 60_000;
 /// The load ends after this time, even if the chain has stalled.
 const TIME_US_MAX: u64 = 120_000_000;
 
-/// What bulk senders submit. Each has an account, and sends through the node with its number.
+/// What bulk senders submit. Each has an account, and sends through the node with its number,
+/// counted from `first_node`.
 #[derive(Clone, Copy, Debug)]
 pub struct Load {
     pub senders: usize,
+    pub first_node: usize,
     /// The transactions of each sender, and how many of them it has pending at most.
     pub transactions: u64,
     pub in_flight: u64,
     /// The bytes that each transaction has besides one transfer.
     pub extra_bytes: u64,
+}
+
+impl Load {
+    /// Transfers through four nodes, of which each keeps some seconds of a 2 Mbit/s link pending.
+    pub const TRANSFERS: Self = Self {
+        senders: 4,
+        first_node: 0,
+        transactions: 2_500,
+        in_flight: 1_000,
+        extra_bytes: 0,
+    };
 }
 
 /// What a [`Load`] has experienced.
@@ -37,6 +50,10 @@ pub struct LoadReport {
     pub gap_ms_max: u64,
     /// All bytes on the links, in percent of those that take each transaction to each node once.
     pub overhead_percent: u64,
+    /// The bytes that a validator has sent for each committed transaction, on average.
+    pub validator_bytes_per_transaction: u64,
+    /// The longest that a correct observer has taken to commit a block after the first node did.
+    pub lag_ms_max: u64,
     /// The longest that the ordinary client has waited for a payment through the first node.
     pub payment_ms_max: u64,
     /// The pictures that were taken, and the complete reports in them.
@@ -59,6 +76,11 @@ pub(super) struct LoadProgress {
     /// The ordinary client's open payment, and when it was sent.
     payment: Option<(TxId, u64)>,
     last_block_us: u64,
+    /// The bytes on the links with their headers: all, and those that validators have sent.
+    bytes_sent: u64,
+    validator_bytes_sent: u64,
+    /// When each block of the load was first committed.
+    committed_at_us: BTreeMap<Height, u64>,
     report: LoadReport,
 }
 
@@ -73,13 +95,14 @@ impl Simulation {
     /// # Errors
     /// [`Violation`] if something happened that must never happen.
     pub fn run_load(mut self, load: Load) -> Result<LoadReport, Violation> {
-        self.run_until(|simulation| simulation.height() >= Height(2))?;
+        // Observers need a few seconds to find their sources.
+        let first_height = Height(if self.world.observers > 0 { 6 } else { 2 });
+        self.run_until(|simulation| simulation.height() >= first_height)?;
         let began_us = self.now_us;
         self.load = Some(LoadProgress {
             last_block_us: began_us,
             ..LoadProgress::default()
         });
-        self.report.bytes_sent = 0;
         let total = load.transactions * load.senders as u64;
         let committed = |simulation: &Self| {
             let progress = simulation.load.iter();
@@ -92,12 +115,20 @@ impl Simulation {
         }
         let is_complete = committed(&self) == total;
         let ended_us = self.now_us;
-        let bytes_sent = self.report.bytes_sent;
-        let progress = self.load.take().unwrap_or_default();
-        // The last picture may still be open.
+        let committed = committed(&self);
+        let progress = self.load.get_or_insert_default();
+        let (bytes_sent, validator_bytes_sent) =
+            (progress.bytes_sent, progress.validator_bytes_sent);
+        let (payment, payment_ms_max) = (progress.payment, progress.report.payment_ms_max);
+        // The last picture may still be open, and observers may lag.
         self.run_until(|simulation| simulation.now_us >= ended_us + 10_000_000)?;
+        for node in 0..self.world.nodes {
+            self.record_lag(node, self.nodes[node].disk.height().next());
+        }
+        let progress = self.load.take().unwrap_or_default();
+        let validators = self.world.genesis_validators() as u64;
         let needed_bytes = progress.committed_bytes * (self.nodes.len() as u64 - 1);
-        let open_payment_us = progress.payment.map_or(0, |(_, at_us)| ended_us - at_us);
+        let open_payment_us = payment.map_or(0, |(_, at_us)| ended_us - at_us);
         let pictures = self.nodes[0]
             .replica
             .as_ref()
@@ -112,9 +143,11 @@ impl Simulation {
         Ok(LoadReport {
             elapsed_ms: (ended_us - began_us) / 1000,
             gap_ms_max: (progress.report.gap_ms_max)
-                .max((ended_us - progress.last_block_us) / 1000),
+                .max(ended_us.saturating_sub(progress.last_block_us) / 1000),
             overhead_percent: bytes_sent * 100 / needed_bytes.max(1),
-            payment_ms_max: progress.report.payment_ms_max.max(open_payment_us / 1000),
+            payment_ms_max: payment_ms_max.max(open_payment_us / 1000),
+            validator_bytes_per_transaction: validator_bytes_sent / validators / committed.max(1),
+            lag_ms_max: progress.report.lag_ms_max,
             pictures: report.snapshot_heights,
             reports: report.pictures,
             failed_rounds: report.failed_rounds,
@@ -142,7 +175,7 @@ impl Simulation {
             let transactions: Vec<_> = nonces.map(sign).collect();
             let pending = &mut self.load.get_or_insert_default().pending;
             pending.extend(transactions.iter().map(|one| (one.id(), sender)));
-            self.submit_all(sender, transactions)?;
+            self.submit_all(load.first_node + sender, transactions)?;
         }
         if self.load.get_or_insert_default().payment.is_none() {
             self.pay_beside_load()?;
@@ -170,10 +203,34 @@ impl Simulation {
         self.submit_all(0, vec![payment])
     }
 
+    pub(super) fn record_sent(&mut self, node: usize, bytes: u64) {
+        if let Some(progress) = &mut self.load {
+            progress.bytes_sent += bytes;
+            if node < self.world.genesis_validators() {
+                progress.validator_bytes_sent += bytes;
+            }
+        }
+    }
+
+    /// Records that a node has not had this block until now.
+    pub(super) fn record_lag(&mut self, node: usize, height: Height) {
+        let is_observer =
+            node >= self.world.genesis_validators() && !self.world.is_faulty_relay(node);
+        if let Some(progress) = self.load.as_mut().filter(|_| is_observer)
+            && let Some(first_us) = progress.committed_at_us.get(&height)
+        {
+            let lag_ms = (self.now_us - first_us) / 1000;
+            progress.report.lag_ms_max = progress.report.lag_ms_max.max(lag_ms);
+        }
+    }
+
     pub(super) fn record_load(&mut self, block: &UnverifiedBlock) {
         let Some(progress) = &mut self.load else {
             return;
         };
+        progress
+            .committed_at_us
+            .insert(block.header.height, self.now_us);
         let report = &mut progress.report;
         for signed in &block.transactions {
             let id = signed.id();

@@ -166,6 +166,7 @@ impl Simulation {
             | Event::FromStranger(node, _)
             | Event::Timer { node, .. }
             | Event::Drive { node, .. }
+            | Event::FromCore { node, .. }
             | Event::ReportStatus { node, .. } => node,
             _ => return Some(event),
         };

@@ -58,14 +58,14 @@ impl Packet {
             }
             Self::Gossip(_, GossipPayload::Envelope(bytes)) => REQUEST_BYTES + bytes.len(),
             Self::Direct(packet) => codec::encode(packet).len(),
-            Self::Greeting(_, needs) => codec::encode(needs).len(),
+            Self::Greeting(_, needs) => needs.encode().len(),
             Self::UpgradeApproval(approval) => codec::encode(approval.signed()).len(),
             Self::Request(_, Fetch::Data(Wanted::Bodies(ids))) => {
                 REQUEST_BYTES + size_of_val(&ids[..])
             }
             Self::Request(..) => REQUEST_BYTES,
             Self::Envelopes(Transmission::Piece { range, .. }) => range.len() + PIECE_HEADER_BYTES,
-            Self::Envelopes(Transmission::Notice(notice)) => codec::encode(notice).len(),
+            Self::Envelopes(Transmission::Packet(packet)) => codec::encode(&**packet).len(),
             Self::Envelopes(Transmission::Probe(_)) | Self::Acknowledgement(_) => size_of::<u64>(),
             Self::Answer(_, Answer::Data(fetched)) => return bytes_of(fetched),
             Self::Answer(_, Answer::Head(_, head)) => REQUEST_BYTES + codec::encode(head).len(),
@@ -91,7 +91,7 @@ impl Packet {
     }
 }
 
-fn bytes_of(fetched: &Fetched) -> u64 {
+pub(super) fn bytes_of(fetched: &Fetched) -> u64 {
     let sum = |all: &[VerifiedTransaction]| all.iter().map(|one| one.encoded_bytes()).sum::<u64>();
     match fetched {
         Fetched::Proposal(message) => codec::encode(message).len() as u64,
@@ -197,7 +197,7 @@ impl Simulation {
             }
             Packet::UpgradeApproval(approval) => self.receive_approval(to, approval),
             Packet::Request(number, wanted) => {
-                let answer = self.answer(to, wanted);
+                let answer = self.answer(to, from, wanted);
                 if let Some(answer) = answer.and_then(|answer| self.falsify_answer(to, answer)) {
                     self.send(to, from, Packet::Answer(number, answer));
                 }

@@ -41,8 +41,6 @@ pub struct RunSummary {
     pub set_changes: u64,
     /// Number of delivered messages.
     pub messages: u64,
-    /// The bytes on all links with their headers, while a load runs.
-    pub bytes_sent: u64,
     /// The number of snapshot heights in the chain.
     pub snapshot_heights: u64,
     /// How often honest nodes found evidence against the key that signs twice.
@@ -61,6 +59,11 @@ pub struct RunSummary {
     /// How often the links between two groups became slow.
     pub slow_links: u64,
     pub clock_jumps: u64,
+    /// Envelopes that came from another node than their validator, and those of followers that a node adopted.
+    pub relayed_envelopes: u64,
+    pub adoptions: u64,
+    /// What faulty relays have dropped, delayed or falsified.
+    pub relay_faults: u64,
     /// Snapshots that nodes have started from, and the chunks and patches that they have fetched.
     pub snapshots_fetched: u64,
     pub chunks_fetched: u64,
@@ -82,7 +85,7 @@ pub struct RunSummary {
 
 impl RunSummary {
     /// What a swarm adds up, to show that its worlds did have their faults.
-    pub fn counts(&self) -> [(&'static str, u64); 29] {
+    pub fn counts(&self) -> [(&'static str, u64); 32] {
         [
             ("worlds", 1),
             ("steps", self.steps),
@@ -97,6 +100,9 @@ impl RunSummary {
             ("slow links", self.slow_links),
             ("clock jumps", self.clock_jumps),
             ("seconds of slow execution", self.executing_ms / 1000),
+            ("relayed envelopes", self.relayed_envelopes),
+            ("adopted envelopes", self.adoptions),
+            ("faults of relays", self.relay_faults),
             ("crashes", self.crashes),
             ("wipes", self.wipes),
             ("snapshots fetched", self.snapshots_fetched),

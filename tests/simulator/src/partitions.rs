@@ -86,11 +86,12 @@ impl Simulation {
     }
 
     pub(super) fn good_links(&self) -> Vec<Vec<Link>> {
-        let good = Link {
-            is_up: true,
+        let good = |is_up: &bool| Link {
+            is_up: *is_up,
             delay_us: self.world.delay_us_min,
         };
-        vec![vec![good; self.nodes.len()]; self.nodes.len()]
+        let rows = self.cables.iter();
+        rows.map(|row| row.iter().map(good).collect()).collect()
     }
 
     /// Replaces all links. Two nodes may notice that neither reaches the other any more.

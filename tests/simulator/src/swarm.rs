@@ -3,7 +3,7 @@
 //! Each kind of fault is left out of many worlds (swarm testing; Groce and others, 2012). With all
 //! of them always on, one would hide another: a chain that crashes stop never gets to its upgrade.
 
-use super::{Hardware, Lies, Malice, Outage, Random, World};
+use super::{Hardware, Lies, Malice, Outage, Random, RelayFault, Topology, World};
 use replica::mempool::Limits;
 
 /// Small networks are chosen most. They are cheap, and one faulty validator weighs most in them.
@@ -80,7 +80,33 @@ impl World {
         world.choose_sync(random);
         world.message_us = random.pick(&[0, 0, 0, 200]);
         world.older_peer = random.chance(20).then(|| random.pick(&[4, 8, 9]));
+        world.choose_topology(random);
         world
+    }
+
+    fn choose_topology(&mut self, random: &mut Random) {
+        if self.nodes > 7 || !random.chance(30) {
+            return;
+        }
+        let followers = 1 + random.index(3);
+        self.observers += followers;
+        self.nodes += followers;
+        self.topology = random.pick(&[
+            Topology::Full,
+            Topology::Random { degree: 1 },
+            Topology::Random { degree: 2 },
+            Topology::Sentries,
+        ]);
+        self.relay_fault = random.pick(&[
+            None,
+            Some(RelayFault::Silent),
+            Some(RelayFault::Slow),
+            Some(RelayFault::Lying),
+        ]);
+        // A sentry is its validator's only path.
+        if self.topology != Topology::Sentries {
+            self.faulty_relays = random.index(followers + 1);
+        }
     }
 
     fn choose_sync(&mut self, random: &mut Random) {

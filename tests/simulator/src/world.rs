@@ -1,6 +1,6 @@
 //! The settings of a simulation.
 
-use super::{Bandwidth, Hardware, Lies};
+use super::{Bandwidth, Hardware, Lies, RelayFault, Topology};
 use replica::mempool::Limits;
 use std::fmt;
 
@@ -30,6 +30,10 @@ pub struct World {
     pub delay_us_min: u64,
     pub delay_us_max: u64,
     pub bandwidth: Bandwidth,
+    pub topology: Topology,
+    /// So many of the first observers, and the malicious validators, are faulty relays.
+    pub faulty_relays: usize,
+    pub relay_fault: Option<RelayFault>,
     /// Whether groups of nodes are cut off from each other for a while.
     pub partitions: bool,
     /// Whether a group does not hear another one for a while, but is heard by it.
@@ -140,6 +144,9 @@ impl World {
             delay_us_min: 500,
             delay_us_max: 20_000,
             bandwidth: Bandwidth::Unlimited,
+            topology: Topology::Full,
+            faulty_relays: 0,
+            relay_fault: None,
             partitions: false,
             one_way_partitions: false,
             slow_links: false,
@@ -232,6 +239,20 @@ impl World {
         Self {
             malicious: 1,
             ..Self::calm(seed)
+        }
+    }
+
+    /// Four validators, and followers that dial as many of each other as real nodes do. Each node
+    /// has an uplink of so many bits a second.
+    pub fn with_followers(followers: usize, uplink: u64) -> Self {
+        Self {
+            nodes: 4 + followers,
+            observers: followers,
+            topology: Topology::Followers { degree: 12 },
+            bandwidth: Bandwidth::Uplinks(uplink),
+            delay_us_max: 1,
+            transactions_per_second: 0,
+            ..Self::calm(1)
         }
     }
 

@@ -21,13 +21,16 @@ use ledger::{
     state::State,
     transaction::VerifiedTransaction,
 };
-use simulator::{Findings, Origin, RunSummary, Simulation, World, client, run_seed, waiting_with};
+use simulator::{
+    Findings, Load, Origin, RunSummary, Simulation, World, client, run_seed, waiting_with,
+};
 use std::{collections::BTreeSet, fmt, io::Write, ops::Range, process::ExitCode};
 
 /// The least number of simulated validators, so that one may crash.
 const VALIDATORS_MIN: usize = 4;
 /// A swarm says how far it is after this many seeds.
 const SEEDS_PER_LINE: u64 = 1_000;
+const UPLINK_BITS_PER_SECOND: u64 = 2_000_000;
 
 /// Run simulated networks whose messages get lost and whose nodes crash, and check that they agree
 #[derive(Parser)]
@@ -53,6 +56,9 @@ struct Arguments {
     /// Run one seed of the swarm, and print its world and each message, block and fault
     #[arg(long, conflicts_with_all = ["heights", "calm", "from", "swarm", "seeds"])]
     replay: bool,
+    /// Load four validators with each of these numbers of followers, on uplinks of 2 Mbit/s, and print a line of JSON for each
+    #[arg(long, value_name = "N,N", value_delimiter = ',', conflicts_with_all = ["heights", "calm", "from", "swarm", "seeds", "replay"])]
+    followers: Vec<usize>,
 }
 
 /// A network in an exported snapshot.
@@ -174,12 +180,40 @@ fn replay(seed: u64) -> Result<(), String> {
     Ok(())
 }
 
+fn load_with_followers(followers: usize, seed: u64) -> Result<(), String> {
+    let world = World {
+        seed,
+        ..World::with_followers(followers, UPLINK_BITS_PER_SECOND)
+    };
+    let load = Load::TRANSFERS;
+    let report = Simulation::start(world, Origin::for_load(VALIDATORS_MIN, &client()))
+        .and_then(|simulation| simulation.run_load(load))
+        .map_err(|violation| violation.to_string())?;
+    if !report.is_complete {
+        return Err(format!(
+            "with {followers} followers, the load did not finish"
+        ));
+    }
+    let result = serde_json::json!({
+        "followers": followers,
+        "transfers_per_second": load.transactions * load.senders as u64 * 1000 / report.elapsed_ms,
+        "validator_bytes_per_transfer": report.validator_bytes_per_transaction,
+        "lag_ms_max": report.lag_ms_max,
+    });
+    line(format_args!("{result}"));
+    Ok(())
+}
+
 fn run() -> Result<(), String> {
     let arguments = Arguments::parse();
     let end = arguments.seed.checked_add(arguments.seeds);
     let seeds = arguments.seed..end.ok_or("--seed plus --seeds must be below 2^64")?;
     if arguments.swarm {
         return swarm(seeds);
+    }
+    if !arguments.followers.is_empty() {
+        let mut counts = arguments.followers.iter();
+        return counts.try_for_each(|count| load_with_followers(*count, arguments.seed));
     }
     if arguments.replay {
         return replay(arguments.seed);

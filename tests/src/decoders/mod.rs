@@ -34,9 +34,11 @@ use ledger::{
 };
 use node::{
     config::{Config, parse_key},
-    replica::message::{Message, WalRecord},
+    replica::message::{Message, VoteSet, WalRecord},
 };
-use node_network::{Heartbeat, HeldSummary, Packet};
+use node_network::{
+    DecidedBlock, FeedId, FeedOffer, FeedPosition, Heartbeat, HeldSummary, Needs, Packet, ShortId,
+};
 use p2p::{Multiaddr, Request, Response};
 use programs::program;
 use samples::Samples;
@@ -82,6 +84,7 @@ decoders! {
     committed_block, 30, SAMPLES.committed_blocks();
     message, 1, SAMPLES.messages().iter().map(encode).collect();
     packet, 1, packets().iter().map(encode).collect();
+    greeting, 1, greetings();
     wal_record, 1, SAMPLES.wal_records().iter().map(encode).collect();
     manifest, 40, vec![SAMPLES.manifest.encode()];
     chunk_of_a_manifest, 10, vec![SAMPLES.chunk.clone()];
@@ -201,7 +204,7 @@ fn packet(bytes: &[u8]) -> bool {
     Packet::decode(bytes).is_ok()
 }
 
-fn packets() -> [Packet; 2] {
+fn packets() -> [Packet; 3] {
     let vote = SAMPLES.messages()[0].votes()[0].vote;
     let summary = HeldSummary {
         votes: [((vote.round, vote.kind, vote.block), vec![5])].into(),
@@ -211,7 +214,32 @@ fn packets() -> [Packet; 2] {
         absence: Some(vec![1; 40]),
         ..Heartbeat::default()
     };
-    [Packet::Holds(summary), Packet::Heartbeat(heartbeat)]
+    let votes = VoteSet(SAMPLES.messages()[0].votes().to_vec());
+    let block = DecidedBlock {
+        proposal: None,
+        votes: Message::RoundEnded(votes),
+        positions: [(FeedId::Blocks, FeedPosition::of_block(vote.height))].into(),
+    };
+    [
+        Packet::Holds(summary),
+        Packet::Heartbeat(heartbeat),
+        Packet::Decided(block),
+    ]
+}
+
+fn greeting(bytes: &[u8]) -> bool {
+    Needs::decode(bytes).is_ok()
+}
+
+fn greetings() -> Vec<Vec<u8>> {
+    let mut with_feeds = Needs::default();
+    let offer = FeedOffer {
+        path: vec![ShortId(1), ShortId(2)],
+        root: ShortId(2),
+        is_full: false,
+    };
+    with_feeds.feeds.offers.insert(FeedId::Blocks, offer);
+    vec![Needs::default().encode(), with_feeds.encode()]
 }
 
 fn wal_record(bytes: &[u8]) -> bool {

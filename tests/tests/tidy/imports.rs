@@ -31,7 +31,7 @@ const ORDERS: [(&str, &str); 9] = [
     ),
     (
         "node/network/src",
-        "downloads > io > status > {envelope_sender, fetcher, router} > packet",
+        "{answers, downloads, relay} > io > status > {envelope_sender, fetcher, router} > greeting > packet > feed",
     ),
     (
         "node/sync/src",

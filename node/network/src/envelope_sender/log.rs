@@ -1,78 +1,139 @@
-//! The sealed envelopes that some peer may not have been sent yet.
+//! The recent items of one feed, which some peer may not have been sent yet.
 //!
-//! A *position* counts the bytes of all transactions that the replica has released since its start.
+//! An *index* counts the items of a log. An *offset* counts their bytes: in a node's own log, the
+//! bytes of all transactions that the replica has released since its start.
 
+use crate::{feed::FeedPosition, greeting::Needs, packet::Packet};
 use std::{collections::VecDeque, sync::Arc, time::Duration};
-
-/// A peer that is further behind a quorum than this skips envelopes. Their transactions are in
-/// blocks by then, which it fetches.
-const KEPT_FOR: Duration = Duration::from_secs(2);
-/// Several of the largest windows.
-const BYTES_MAX: u64 = 8 << 20;
 
 #[derive(Clone, Debug)]
 pub(super) struct SealedEnvelope {
-    /// Differs for each envelope of a sender.
+    /// Higher for each item that this node has logged or sealed later.
     pub number: u64,
     pub bytes: Arc<[u8]>,
-    /// Whether gossipsub carries it. Then the direct streams only count its bytes.
-    pub is_published: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum LogItem {
+    Envelope(SealedEnvelope),
+    Block { number: u64, packet: Arc<Packet> },
 }
 
 #[derive(Debug)]
 pub(super) struct LogEntry {
-    pub envelope: SealedEnvelope,
-    /// The positions before and after its transactions.
+    pub item: LogItem,
+    pub position: FeedPosition,
+    /// The offsets before and after it.
     pub start: u64,
     pub end: u64,
+    /// The greeting of the follower that has sent these transactions to the validators it reaches.
+    pub sent_by: Option<Arc<Needs>>,
     /// Since when the credit covers it.
     covered_at: Option<Duration>,
 }
 
-#[derive(Debug, Default)]
-pub(super) struct EnvelopeLog {
-    entries: VecDeque<LogEntry>,
-    end: u64,
+impl LogEntry {
+    pub(super) const fn number(&self) -> u64 {
+        match &self.item {
+            LogItem::Envelope(SealedEnvelope { number, .. }) | LogItem::Block { number, .. } => {
+                *number
+            }
+        }
+    }
+
+    fn bytes(&self) -> u64 {
+        match &self.item {
+            LogItem::Envelope(envelope) => envelope.bytes.len() as u64,
+            LogItem::Block { .. } => self.end - self.start,
+        }
+    }
 }
 
-impl EnvelopeLog {
-    pub(super) fn start(&self) -> u64 {
-        self.entries.front().map_or(self.end, |entry| entry.start)
+#[derive(Debug, Default)]
+pub(super) struct FeedLog {
+    entries: VecDeque<LogEntry>,
+    first_index: u64,
+    end: u64,
+    bytes: u64,
+}
+
+impl FeedLog {
+    pub(super) const fn first_index(&self) -> u64 {
+        self.first_index
+    }
+
+    pub(super) fn next_index(&self) -> u64 {
+        self.first_index + self.entries.len() as u64
     }
 
     pub(super) const fn end(&self) -> u64 {
         self.end
     }
 
-    pub(super) fn push(&mut self, envelope: SealedEnvelope, transaction_bytes: u64) {
-        let start = self.end;
-        self.end += transaction_bytes;
-        self.entries.push_back(LogEntry {
-            envelope,
-            start,
-            end: self.end,
-            covered_at: None,
-        });
-    }
-
-    /// The first envelope that ends after a position.
-    pub(super) fn after(&self, position: u64) -> Option<&LogEntry> {
-        let index = self.entries.partition_point(|entry| entry.end <= position);
+    pub(super) fn get(&self, index: u64) -> Option<&LogEntry> {
+        let index = usize::try_from(index.checked_sub(self.first_index)?).ok()?;
         self.entries.get(index)
     }
 
-    /// Removes the envelopes that all peers were sent, and those that only slow peers lack.
-    pub(super) fn trim(&mut self, sent_to_all: u64, credit: u64, now: Duration) {
+    /// The offset before an item.
+    pub(super) fn offset_of(&self, index: u64) -> u64 {
+        let entry = self.get(index.max(self.first_index));
+        entry.map_or(self.end, |entry| entry.start)
+    }
+
+    pub(super) fn newest(&self) -> Option<FeedPosition> {
+        Some(self.entries.back()?.position)
+    }
+
+    /// The index of the first item that a node at this position lacks.
+    pub(super) fn index_after(&self, position: FeedPosition) -> u64 {
+        let newest_first = self.entries.iter().rev();
+        let later = newest_first.take_while(|entry| !position.has_reached(entry.position));
+        self.next_index() - later.count() as u64
+    }
+
+    pub(super) fn contains(&self, position: FeedPosition) -> bool {
+        self.entries
+            .iter()
+            .rev()
+            .take_while(|entry| entry.position.has_reached(position))
+            .any(|entry| entry.position == position)
+    }
+
+    /// Appends an item that advances the offset by `length`.
+    pub(super) fn push(
+        &mut self,
+        item: LogItem,
+        position: FeedPosition,
+        length: u64,
+        sent_by: Option<Arc<Needs>>,
+    ) {
+        let entry = LogEntry {
+            item,
+            position,
+            start: self.end,
+            end: self.end + length,
+            sent_by,
+            covered_at: None,
+        };
+        self.end = entry.end;
+        self.bytes += entry.bytes();
+        self.entries.push_back(entry);
+    }
+
+    /// Removes the items that the credit has covered for `kept_for`, and the oldest of too many bytes.
+    pub(super) fn trim(&mut self, credit: u64, kept_for: Duration, bytes_max: u64, now: Duration) {
         let newest_first = self.entries.iter_mut().rev();
         let unmarked = newest_first.take_while(|entry| entry.covered_at.is_none());
         for entry in unmarked.filter(|entry| entry.end <= credit) {
             entry.covered_at = Some(now);
         }
         while let Some(first) = self.entries.front()
-            && (first.end <= sent_to_all
-                || first.covered_at.is_some_and(|at| now >= at + KEPT_FOR)
-                || self.end - first.start > BYTES_MAX)
+            && (first.covered_at.is_some_and(|at| now >= at + kept_for)
+                || self.bytes - first.bytes() > bytes_max)
         {
+            self.bytes -= first.bytes();
+            self.first_index += 1;
             self.entries.pop_front();
         }
     }

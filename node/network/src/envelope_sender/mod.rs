@@ -1,19 +1,20 @@
-//! Sends the transactions of this node's clients to its peers, as fast as the links carry them. It
-//! is a pure state machine beside the replica: transactions and acknowledgements go in, and
-//! [`Transmission`]s and a [`Pace`] come out.
+//! Sends feeds to this node's peers, as fast as the links carry them: the transactions of its own
+//! clients, and what it relays. It is a pure state machine beside the replica. A [`SendingPlan`],
+//! items and acknowledgements go in, and [`Transmission`]s and a [`Pace`] come out.
 //!
 //! # Protocol
-//! - Transactions travel in signed *envelopes*, on the direct stream to each peer, once. Each link
-//!   has a window of unacknowledged bytes, so a vote never finds a long queue before it.
+//! - Transactions travel in signed *envelopes*, on direct streams. Each link has a window of
+//!   unacknowledged bytes, so a vote never finds a long queue before it.
 //! - The replica releases transactions only up to a *credit*: two windows beyond what a quorum has
-//!   acknowledged. The rest waits in its mempool. No peer gets a whole envelope beyond the credit.
-//!   So whatever a proposer has, a quorum has a moment later, and a block needs no round trip to
-//!   find that out.
+//!   acknowledged. The rest waits in its mempool. No validator gets a whole envelope beyond the
+//!   credit. So whatever a proposer has, a quorum has a moment later, and a block needs no round
+//!   trip to find that out.
+//! - A relay to validators tells its source how much room its own links have. So the credit of a
+//!   validator behind a sentry is that of the whole path.
 //! - A peer that is slower than a quorum skips envelopes, and fetches blocks. While it catches up,
 //!   it asks for a pause.
 //! - Transactions that stay pending are announced by their ids, and a peer asks for those it lacks.
-//! - If a peer has no such stream, as with an older binary, gossipsub carries the envelopes to all
-//!   peers instead. The other links still set the pace.
+//! - A peer of an earlier release gets by gossipsub what its stream cannot carry.
 //!
 //! # Trust
 //! Acknowledgements are not verified. A peer that acknowledges too early makes others fetch
@@ -23,65 +24,42 @@
 mod flag;
 mod link;
 mod log;
+mod own_feed;
+mod pace;
+mod plan;
 #[cfg(test)]
 mod tests;
 mod window;
 
+pub use plan::{FeedShare, GossipsubPeer, LinkPriority, PlannedLink, SendingPlan};
+
+use crate::{
+    feed::{FeedId, FeedPosition},
+    packet::{DecidedBlock, Packet},
+};
 use ledger::{
-    codec,
-    envelope::{ENVELOPE_TRANSACTIONS_MAX, Envelope},
-    hash::{Address, ChainId, TxId},
+    hash::{Address, ChainId},
     keys::{PublicKey, SecretKey, Signature},
     transaction::VerifiedTransaction,
-    units::{Height, Power},
+    units::Height,
     validators::ValidatorSet,
 };
-use link::PacedLink;
-use log::{EnvelopeLog, SealedEnvelope};
-use replica::{
-    Input, Pace,
-    message::{GossipNotice, PROPOSAL_TRANSACTIONS_MAX, REPEATED_BYTES_MAX},
-};
-use std::{cmp::Reverse, collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
+use link::{PacedLink, SendContext};
+use log::{FeedLog, LogItem, SealedEnvelope};
+use pace::RoomReport;
+use replica::{Pace, message::GossipNotice};
+use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
-/// An envelope is sealed when its transactions have this many bytes.
-const FILL_BYTES: u64 = 256 << 10;
-/// The minimum time between two envelopes. Transactions that arrive in between share one. A quiet
-/// node sends each at once.
-const COLLECT: Duration = Duration::from_millis(3);
-/// The replica hears of a credit when it has changed by this much, so that an envelope has several
-/// transactions. It must be less than the smallest window, or the last change may never be told.
-const CREDIT_STEP: u64 = window::BYTES_MIN * 3 / 4;
-/// What each block adds to the credit while no peer acknowledges anything.
-const CREDIT_PER_BLOCK: u64 = 64 << 10;
-/// Otherwise each block adds this for each millisecond since the last: less than any link carries.
-const CREDIT_PER_MS: u64 = 4;
-/// The ids of a proposal should reach a quorum in this time, well within the timeout of a round.
-const PROPOSAL_MS: u64 = 200;
-/// A proposal may always have this many ids. They take as long on the slowest supported link.
-const PROPOSAL_TRANSACTIONS_MIN: usize = 512;
-/// Peers that get a direct copy although they are neither validators nor configured: the oldest.
-const STRANGERS_MAX: usize = 32;
-/// A link counts as saturated when it has had a backlog for this long.
-const SATURATED_AFTER: Duration = Duration::from_secs(3);
-
-/// A connected peer, as the network reports it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct EnvelopePeer {
-    pub key: PublicKey,
-    pub is_configured: bool,
-    pub route: EnvelopeRoute,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum EnvelopeRoute {
-    /// A direct stream with this number, which is higher for a newer one.
-    Direct(u64),
-    /// An older binary, which cannot acknowledge anything. It counts as having every envelope.
-    Older,
-    /// Any other peer that only gossipsub reaches.
-    Gossipsub,
-}
+/// A peer that is further behind a quorum than this skips envelopes. Their transactions are in
+/// blocks by then, which it fetches.
+const OWN_KEPT_FOR: Duration = Duration::from_secs(2);
+/// Long enough for a follower to notice that its source lags, and to resume here.
+const RELAYED_KEPT_FOR: Duration = Duration::from_secs(4);
+/// Several of the largest windows.
+const LOG_BYTES_MAX: u64 = 8 << 20;
+const ALL_LOGS_BYTES_MAX: u64 = 64 << 20;
+/// There can be hundreds of relayed feeds, so they are not trimmed at each step.
+const TRIM_EVERY: Duration = Duration::from_millis(100);
 
 /// Something to send to one peer on its direct stream, in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,16 +71,16 @@ pub enum Transmission {
     },
     /// The peer acknowledges this number when it arrives.
     Probe(u64),
-    Notice(GossipNotice),
+    Packet(Arc<Packet>),
 }
 
 /// All that is to be sent.
 #[derive(Debug, Default)]
 pub struct Outgoing {
     pub direct: Vec<(PublicKey, Transmission)>,
-    /// Encoded envelopes for gossipsub.
-    pub published: Vec<Arc<[u8]>>,
-    /// The signatures of the new envelopes for direct streams.
+    /// Encoded envelopes for gossipsub, each with its receivers.
+    pub published: Vec<(Vec<PublicKey>, Arc<[u8]>)>,
+    /// The signatures of the new envelopes.
     pub sealed: Vec<Signature>,
 }
 
@@ -114,22 +92,34 @@ pub struct EnvelopeSender {
     /// How many times this node has started, and how many envelopes it has sealed since.
     incarnation: u64,
     sequence: u64,
-    /// The address by which peers know this node, and the validators. `None` until the replica runs.
-    validators: Option<(Address, ValidatorSet)>,
-    peers: Vec<EnvelopePeer>,
+    /// The address by which peers know this node.
+    own: Address,
+    /// `None` until the replica runs.
+    validators: Option<ValidatorSet>,
     links: BTreeMap<PublicKey, PacedLink>,
+    gossipsub: Vec<GossipsubPeer>,
+    /// The last link without a slot that has sent. They take turns.
+    spare_turn: Option<PublicKey>,
     streams_opened: u64,
     probes: u64,
+    items: u64,
     /// Transactions for the next envelope, and the epoch in which they were accepted.
     collected: Vec<VerifiedTransaction>,
     collected_bytes: u64,
     collected_epoch: Height,
     next_seal: Duration,
-    log: EnvelopeLog,
+    logs: BTreeMap<FeedId, FeedLog>,
+    next_trim: Duration,
+    /// For the feeds that this node relays to validators.
+    rooms: BTreeMap<FeedId, RoomReport>,
     credit: u64,
     /// The credit that blocks have earned, whatever peers acknowledge, and the time of the last block.
     credit_min: u64,
     committed_at: Duration,
+    /// When the replica had last used up the credit.
+    exhausted_at: Option<Duration>,
+    /// When pending transactions were last taken for lost.
+    doubted_at: Duration,
     /// What the replica has last been told.
     told: Option<Pace>,
     is_behind: bool,
@@ -139,23 +129,30 @@ pub struct EnvelopeSender {
 impl EnvelopeSender {
     pub fn new(key: SecretKey, chain: ChainId) -> Self {
         Self {
+            own: key.address(),
             key,
             chain,
             incarnation: 0,
             sequence: 0,
             validators: None,
-            peers: Vec::new(),
             links: BTreeMap::new(),
+            gossipsub: Vec::new(),
+            spare_turn: None,
             streams_opened: 0,
             probes: 0,
+            items: 0,
             collected: Vec::new(),
             collected_bytes: 0,
             collected_epoch: Height::GENESIS,
             next_seal: Duration::ZERO,
-            log: EnvelopeLog::default(),
+            logs: BTreeMap::new(),
+            next_trim: Duration::ZERO,
+            rooms: BTreeMap::new(),
             credit: 0,
             credit_min: 0,
             committed_at: Duration::ZERO,
+            exhausted_at: None,
+            doubted_at: Duration::ZERO,
             told: None,
             is_behind: true,
             outgoing: Outgoing::default(),
@@ -168,21 +165,26 @@ impl EnvelopeSender {
         self.is_behind = false;
     }
 
-    /// Call this at the start and after each block. `own` is the address by which peers know this node.
-    pub fn follow_chain(&mut self, own: Address, validators: &ValidatorSet, now: Duration) {
+    /// Sets the address by which peers know this node. A new plan must follow.
+    pub fn set_own(&mut self, own: Address) {
+        let log = self.logs.remove(&self.own_feed()).unwrap_or_default();
+        let feeds = [self.own_feed(), FeedId::Envelopes(own)];
+        self.links.values_mut().for_each(|link| link.forget(&feeds));
+        self.own = own;
+        self.logs.insert(self.own_feed(), log);
+    }
+
+    /// Call this at the start and after each block. If the validators change, a new plan must follow.
+    pub fn follow_chain(&mut self, validators: &ValidatorSet, now: Duration) {
         let since = now.saturating_sub(std::mem::replace(&mut self.committed_at, now));
-        let is_known = |known: &(_, ValidatorSet)| known.0 == own && known.1 == *validators;
-        if !self.validators.as_ref().is_some_and(is_known) {
-            self.validators = Some((own, validators.clone()));
-            self.choose_links(now);
-        } else {
-            let since_ms = u64::try_from(since.as_millis()).unwrap_or(0);
-            let earned = match self.credit_of_peers(now) {
-                Some(_) => CREDIT_PER_BLOCK.min(CREDIT_PER_MS * since_ms),
-                None => CREDIT_PER_BLOCK,
-            };
-            self.credit_min = self.credit.max(self.credit_min).min(self.released()) + earned;
+        if self.validators.as_ref() == Some(validators) {
+            return self.earn_credit(since, now);
         }
+        self.logs.retain(|feed, _| match feed {
+            FeedId::Blocks => true,
+            FeedId::Envelopes(origin) => *origin == self.own || validators.get(origin).is_some(),
+        });
+        self.validators = Some(validators.clone());
     }
 
     /// Whether this node is catching up. It then gets transactions in blocks, and asks for a pause.
@@ -190,198 +192,116 @@ impl EnvelopeSender {
         self.is_behind = is_behind || self.validators.is_none();
     }
 
-    /// Replaces the list of connected peers.
-    pub fn set_peers(&mut self, peers: Vec<EnvelopePeer>, now: Duration) {
-        let is_new = |peer: &&EnvelopePeer| !self.peers.contains(peer);
-        self.streams_opened += peers.iter().filter(is_new).count() as u64;
-        self.peers = peers;
-        self.choose_links(now);
-    }
-
-    fn choose_links(&mut self, now: Duration) {
-        let stream = |peer: &EnvelopePeer| match peer.route {
-            EnvelopeRoute::Direct(stream) => Some((stream, *peer)),
-            EnvelopeRoute::Older | EnvelopeRoute::Gossipsub => None,
-        };
-        let mut direct: Vec<_> = self.peers.iter().filter_map(stream).collect();
-        direct.sort_by_key(|(stream, _)| *stream);
+    pub fn set_plan(&mut self, plan: SendingPlan, now: Duration) {
+        let own_feed = self.own_feed();
         let mut before = std::mem::take(&mut self.links);
-        let mut strangers = 0;
-        for (stream, peer) in direct {
-            let is_stranger = !peer.is_configured && self.power_of(&peer.key.address()).is_none();
-            strangers += usize::from(is_stranger);
-            if is_stranger && strangers > STRANGERS_MAX {
-                continue;
+        let mut relayed = BTreeMap::new();
+        for planned in &plan.links {
+            let known = before.remove(&planned.key);
+            let known = known.filter(|link| link.stream == planned.stream);
+            self.streams_opened += u64::from(known.is_none());
+            let mut link = known.unwrap_or_else(|| PacedLink::new(planned, now));
+            link.is_validator = self.power_of(&planned.address).is_some();
+            link.has_feeds = planned.has_feeds;
+            link.is_downstream = planned.is_downstream;
+            link.set_shares(&planned.shares, &mut self.logs, own_feed);
+            self.links.insert(planned.key, link);
+            for (feed, share) in &planned.shares {
+                if share.priority == LinkPriority::Validator && *feed != own_feed {
+                    let known = || self.rooms.remove(feed).unwrap_or_default();
+                    relayed.entry(*feed).or_insert_with(known);
+                }
             }
-            let known = before.remove(&peer.key);
-            let link = known.filter(|link| link.stream == stream);
-            let link = link.unwrap_or_else(|| PacedLink::new(peer.key, stream, &self.log, now));
-            self.links.insert(peer.key, link);
         }
+        self.rooms = relayed;
+        let is_new = |peer: &&GossipsubPeer| self.gossipsub.iter().all(|old| old.key != peer.key);
+        self.streams_opened += plan.gossipsub.iter().filter(is_new).count() as u64;
+        self.gossipsub = plan.gossipsub;
     }
 
-    /// Adds transactions that the replica has released. It accepted them in `epoch`.
-    pub fn add(&mut self, transactions: Vec<VerifiedTransaction>, epoch: Height, now: Duration) {
-        if epoch != self.collected_epoch {
-            // An envelope has one epoch.
-            self.flush(now);
-            self.collected_epoch = epoch;
-        }
-        for transaction in transactions {
-            let bytes = transaction.encoded_bytes();
-            // The others need not wait until the credit covers a large one.
-            if self.released() + bytes > self.credit && bytes > CREDIT_STEP {
-                self.flush(now);
-            }
-            self.collected_bytes += bytes;
-            self.collected.push(transaction);
-            if self.collected_bytes >= FILL_BYTES
-                || self.collected.len() >= ENVELOPE_TRANSACTIONS_MAX
-            {
-                self.flush(now);
-            }
-        }
+    const fn own_feed(&self) -> FeedId {
+        FeedId::Envelopes(self.own)
     }
 
-    /// Seals the collected transactions without waiting for more. A proposal may contain them.
-    pub fn flush(&mut self, now: Duration) {
-        if self.collected.is_empty() {
+    const fn next_number(&mut self) -> u64 {
+        self.items += 1;
+        self.items
+    }
+
+    /// Whether some peer may want this validator's envelopes from this node, now or in a moment.
+    pub fn relays(&self, origin: &Address) -> bool {
+        let is_follower = self.power_of(&self.own).is_none();
+        *origin != self.own
+            && (is_follower
+                || self.logs.contains_key(&FeedId::Envelopes(*origin))
+                || self.gossipsub.iter().any(|peer| peer.lacks(origin)))
+    }
+
+    /// Adds a verified envelope to a validator's feed. `from` is `None` if gossipsub has brought it.
+    pub fn relay(
+        &mut self,
+        origin: Address,
+        position: FeedPosition,
+        bytes: Arc<[u8]>,
+        from: Option<PublicKey>,
+    ) {
+        let feed = FeedId::Envelopes(origin);
+        let number = self.next_number();
+        let log = self.logs.entry(feed).or_default();
+        if log.contains(position) {
             return;
         }
-        let transactions = std::mem::take(&mut self.collected);
-        let envelope = self.seal(&transactions, self.collected_epoch, self.needs_gossipsub());
-        let bytes = std::mem::take(&mut self.collected_bytes);
-        self.log.push(envelope, bytes);
-        self.next_seal = now + COLLECT;
-    }
-
-    fn needs_gossipsub(&self) -> bool {
-        self.links.len() < self.peers.len()
-    }
-
-    fn seal(
-        &mut self,
-        transactions: &[VerifiedTransaction],
-        epoch: Height,
-        is_published: bool,
-    ) -> SealedEnvelope {
-        let number = self.sequence;
-        self.sequence += 1;
-        let signed = transactions.iter().map(|t| t.signed().clone()).collect();
-        let id = (self.incarnation, number);
-        let envelope = Envelope::seal(&self.key, &self.chain, id, epoch, signed);
-        let bytes: Arc<[u8]> = codec::encode(&envelope).into();
-        if is_published {
-            self.outgoing.published.push(Arc::clone(&bytes));
-        } else {
-            self.outgoing.sealed.push(envelope.signature);
-        }
-        SealedEnvelope {
+        let length = bytes.len() as u64;
+        let envelope = SealedEnvelope {
             number,
-            bytes,
-            is_published,
-        }
-    }
-
-    /// Seals the first of some transactions that were sent before, each with its epoch.
-    fn seal_again(
-        &mut self,
-        transactions: Vec<(Height, VerifiedTransaction)>,
-        is_published: bool,
-    ) -> Vec<SealedEnvelope> {
-        let mut by_epoch = BTreeMap::<Height, Vec<VerifiedTransaction>>::new();
-        let mut bytes = 0;
-        for (epoch, transaction) in transactions {
-            if bytes >= REPEATED_BYTES_MAX {
-                break;
-            }
-            bytes += transaction.encoded_bytes();
-            by_epoch.entry(epoch).or_default().push(transaction);
-        }
-        let seal = |(epoch, all): (Height, Vec<_>)| self.seal(&all, epoch, is_published);
-        by_epoch.into_iter().map(seal).collect()
-    }
-
-    /// Counts a proposal that was just sent to the validators, so that envelopes yield to it.
-    pub fn record_proposal(&mut self, transactions: usize) {
-        let Some((_, validators)) = &self.validators else {
-            return;
+            bytes: Arc::clone(&bytes),
         };
-        let links = self.links.values_mut();
-        for link in links.filter(|link| validators.get(&link.address).is_some()) {
-            link.window
-                .record_sent((transactions * size_of::<TxId>()) as u64);
+        log.push(LogItem::Envelope(envelope), position, length, None);
+        if let Some(report) = self.rooms.get_mut(&feed) {
+            report.source = from;
+        }
+        if from.is_some() {
+            self.publish(bytes, |peer| peer.lacks(&origin));
         }
     }
 
-    /// Tells peers the ids of transactions that were sent a while ago and are still pending.
-    pub fn announce(&mut self, transactions: Vec<(Height, VerifiedTransaction)>, now: Duration) {
-        let ids: Vec<TxId> = transactions.iter().map(|(_, one)| one.id()).collect();
-        for link in self.links.values_mut() {
-            if link.keeps_up(&self.log) {
-                link.may_ask = true;
-                link.notify(GossipNotice::Have(ids.clone()), &mut self.outgoing.direct);
-            }
-        }
-        // Peers may ignore the announcements of a stranger, or have to relay its transactions again.
-        let is_validator = self
-            .validators
-            .as_ref()
-            .is_some_and(|(own, set)| set.get(own).is_some());
-        let has_room = |link: &PacedLink| u64::from(link.backlog_since().is_none());
-        let is_saturated =
-            self.of_quorum(|link| link.sets_pace(now).then(|| has_room(link))) == Some(0);
-        if (self.needs_gossipsub() || !is_validator) && !is_saturated {
-            self.seal_again(transactions, true);
+    /// Whether gossipsub should forward a validator's envelope that it has brought.
+    pub fn forwards_gossip(&self, from: &PublicKey, origin: &Address) -> bool {
+        let receivers = self.gossipsub_receivers(|peer| peer.key != *from && peer.lacks(origin));
+        !receivers.is_empty()
+    }
+
+    fn gossipsub_receivers(&self, is_for: impl Fn(&GossipsubPeer) -> bool) -> Vec<PublicKey> {
+        let peers = self.gossipsub.iter().filter(|peer| is_for(peer));
+        let served = peers.filter(|peer| peer.is_essential || !self.is_saturated());
+        served.map(|peer| peer.key).collect()
+    }
+
+    fn publish(&mut self, envelope: Arc<[u8]>, is_for: impl Fn(&GossipsubPeer) -> bool) {
+        let receivers = self.gossipsub_receivers(is_for);
+        if !receivers.is_empty() {
+            self.outgoing.published.push((receivers, envelope));
         }
     }
 
-    /// Sends a peer the transactions that it has asked for.
-    pub fn resend(&mut self, peer: &PublicKey, transactions: Vec<(Height, VerifiedTransaction)>) {
-        for envelope in self.seal_again(transactions, false) {
-            if let Some(link) = self.links.get_mut(peer) {
-                link.send_first(envelope);
-            }
-        }
-    }
-
-    /// Asks a peer for transactions that it has announced.
-    pub fn ask(&mut self, peer: &PublicKey, ids: Vec<TxId>) {
-        if let Some(link) = self.links.get_mut(peer) {
-            link.notify(GossipNotice::Want(ids), &mut self.outgoing.direct);
-        }
+    /// Adds a block that this node has committed to the feed of blocks.
+    pub fn add_block(&mut self, block: DecidedBlock) {
+        let position = FeedPosition::of_block(block.height());
+        let length = block.bytes();
+        let item = LogItem::Block {
+            number: self.next_number(),
+            packet: Arc::new(Packet::Decided(block)),
+        };
+        let log = self.logs.entry(FeedId::Blocks).or_default();
+        log.push(item, position, length, None);
     }
 
     pub fn acknowledge(&mut self, peer: &PublicKey, probe: u64, now: Duration) {
+        let own_feed = self.own_feed();
         if let Some(link) = self.links.get_mut(peer) {
-            link.acknowledge(probe, &self.log, self.credit, now);
-        }
-    }
-
-    /// Handles a peer's notice. Returns an input for the replica if the notice needs the mempool.
-    pub fn receive(
-        &mut self,
-        peer: PublicKey,
-        notice: GossipNotice,
-        now: Duration,
-    ) -> Option<Input> {
-        let link = self.links.get_mut(&peer)?;
-        match notice {
-            GossipNotice::Pause(is_paused) => {
-                self.streams_opened += u64::from(link.paused.is_set() && !is_paused);
-                link.paused.record(is_paused, now);
-                None
-            }
-            GossipNotice::Backlog(has_backlog) => {
-                link.peer_backlog.record(has_backlog, now);
-                None
-            }
-            GossipNotice::Have(ids) => link
-                .accepts_announcement(now)
-                .then_some(Input::Announced { peer, ids }),
-            GossipNotice::Want(ids) => {
-                std::mem::take(&mut link.may_ask).then_some(Input::Wanted { peer, ids })
-            }
+            let is_behind = link.priority != LinkPriority::Spare
+                && link.is_behind(&self.logs, own_feed, self.credit);
+            link.acknowledge(probe, is_behind, now);
         }
     }
 
@@ -390,21 +310,63 @@ impl EnvelopeSender {
         if now >= self.next_seal {
             self.flush(now);
         }
-        // Without peers, new transactions wait in the mempool.
-        let unchanged = self.credit.min(self.released() + CREDIT_PER_BLOCK);
-        let of_peers = self.credit_of_peers(now).unwrap_or(unchanged);
-        self.credit = of_peers.max(self.credit_min);
-        let out = &mut self.outgoing.direct;
-        for link in self.links.values_mut() {
-            if link.asked_to_pause.take_notice(self.is_behind, now) {
-                link.notify(GossipNotice::Pause(self.is_behind), out);
-            }
-            link.send(&self.log, self.credit, &mut self.probes, now, out);
+        self.update_credit(now);
+        let had_backlog = self.validators_backlog().is_some();
+        self.send_on_links(now);
+        if had_backlog && self.validators_backlog().is_none() {
+            // The links without a slot have waited for this.
+            self.send_on_links(now);
         }
-        let sent_to_all = self.links.values().map(PacedLink::next).min();
-        self.log
-            .trim(sent_to_all.unwrap_or(u64::MAX), self.credit, now);
+        self.report_rooms(now);
+        self.trim_logs(now);
         std::mem::take(&mut self.outgoing)
+    }
+
+    fn send_on_links(&mut self, now: Duration) {
+        let is_spare = |link: &&PacedLink| link.priority == LinkPriority::Spare;
+        let sharing = self.links.values().filter(is_spare);
+        let answering = sharing.filter(|link| !link.window.is_silent(now));
+        let in_flight = answering.map(|link| link.window.probed_in_flight()).sum();
+        let mut context = SendContext {
+            logs: &self.logs,
+            own_feed: self.own_feed(),
+            is_validator: self.power_of(&self.own).is_some(),
+            credit: self.credit,
+            holds_adopted: self.is_held_back(now),
+            spare_in_flight: self.validators_backlog().is_none().then_some(in_flight),
+            probes: &mut self.probes,
+            out: &mut self.outgoing.direct,
+            now,
+        };
+        // The links after the one whose turn it was come first.
+        let last_turn = self.spare_turn;
+        for is_after_turn in [true, false] {
+            let links = self.links.values_mut();
+            for link in links.filter(|link| (Some(link.key) > last_turn) == is_after_turn) {
+                if link.asked_to_pause.take_notice(self.is_behind, now) {
+                    link.notify(GossipNotice::Pause(self.is_behind), context.out);
+                }
+                let before = context.spare_in_flight;
+                link.send(&mut context);
+                if context.spare_in_flight != before {
+                    self.spare_turn = Some(link.key);
+                }
+            }
+        }
+    }
+
+    fn trim_logs(&mut self, now: Duration) {
+        let own_feed = self.own_feed();
+        let own = self.logs.entry(own_feed).or_default();
+        own.trim(self.credit, OWN_KEPT_FOR, LOG_BYTES_MAX, now);
+        if now < self.next_trim {
+            return;
+        }
+        self.next_trim = now + TRIM_EVERY;
+        let bytes_max = LOG_BYTES_MAX.min(ALL_LOGS_BYTES_MAX / self.logs.len() as u64);
+        for (_, log) in self.logs.iter_mut().filter(|(feed, _)| **feed != own_feed) {
+            log.trim(u64::MAX, RELAYED_KEPT_FOR, bytes_max, now);
+        }
     }
 
     /// When to call [`Self::poll`] at the latest. Call it each second in any case.
@@ -414,101 +376,7 @@ impl EnvelopeSender {
         links.chain(seal).min()
     }
 
-    const fn released(&self) -> u64 {
-        self.log.end() + self.collected_bytes
-    }
-
     fn power_of(&self, address: &Address) -> Option<u64> {
-        let (_, validators) = self.validators.as_ref()?;
-        Some(validators.get(address)?.power.0)
-    }
-
-    /// The address and the `measure` of each link that has one, and of each older peer.
-    fn measures(&self, measure: impl Fn(&PacedLink) -> Option<u64>) -> Vec<(Address, u64)> {
-        let links = self.links.values();
-        let links = links.filter_map(|link| Some((link.address, measure(link)?)));
-        let older = self
-            .peers
-            .iter()
-            .filter(|p| p.route == EnvelopeRoute::Older);
-        let older = older.map(|peer| (peer.key.address(), u64::MAX));
-        links.chain(older).collect()
-    }
-
-    /// The highest `measure` that the links to a quorum reach. Without a quorum it is that of the
-    /// fastest peer, which may be a relay.
-    fn of_quorum(&self, measure: impl Fn(&PacedLink) -> Option<u64>) -> Option<u64> {
-        let (own, validators) = self.validators.as_ref()?;
-        let mut measures = self.measures(measure);
-        measures.retain(|(address, _)| address != own);
-        measures.sort_by_key(|(_, value)| Reverse(*value));
-        let mut power = 0;
-        let mut with_own = [(*own, u64::MAX)]
-            .into_iter()
-            .chain(measures.iter().copied());
-        let of_quorum = with_own.find(|(address, _)| {
-            power += self.power_of(address).unwrap_or(0);
-            validators.is_quorum(Power(power))
-        });
-        let (_, value) = of_quorum.or(measures.first().copied())?;
-        Some(value)
-    }
-
-    fn credit_of_peers(&self, now: Duration) -> Option<u64> {
-        self.of_quorum(|link| link.sets_pace(now).then(|| link.credit()))
-    }
-
-    fn pace(&self, now: Duration) -> Pace {
-        let rate = self.of_quorum(|link| Some(link.window.rate(now)));
-        let bytes = rate.unwrap_or(u64::MAX) / 1000 * PROPOSAL_MS;
-        let ids = usize::try_from(bytes).unwrap_or(usize::MAX) / size_of::<TxId>();
-        // In steps, so that the replica is not told of every change.
-        let ids = ids.clamp(PROPOSAL_TRANSACTIONS_MIN, PROPOSAL_TRANSACTIONS_MAX);
-        let step = ids.next_power_of_two() / 8;
-        let delayed = self
-            .links
-            .values()
-            .filter(|link| link.peer_backlog.is_set());
-        let delayed = delayed.map(|link| link.address);
-        Pace {
-            credit: self.credit,
-            proposal_transactions_max: ids / step * step,
-            delayed_senders: delayed.filter(|a| self.power_of(a).is_some()).collect(),
-            streams_opened: self.streams_opened,
-        }
-    }
-
-    /// The pace for the replica, if it has changed enough since the last call.
-    pub fn take_pace(&mut self, now: Duration) -> Option<Pace> {
-        let pace = self.pace(now);
-        let is_known = self.told.as_ref().is_some_and(|told| {
-            pace.credit.abs_diff(told.credit) < CREDIT_STEP
-                && pace.proposal_transactions_max == told.proposal_transactions_max
-                && pace.delayed_senders == told.delayed_senders
-                && pace.streams_opened == told.streams_opened
-        });
-        (!is_known).then(|| self.told.insert(pace).clone())
-    }
-
-    /// Whether the replica waits for the credit that [`Self::take_pace`] would give it.
-    pub fn has_awaited_credit(&self) -> bool {
-        self.told.as_ref().is_some_and(|told| {
-            self.released() >= told.credit && self.credit.saturating_sub(told.credit) >= CREDIT_STEP
-        })
-    }
-
-    /// Whether a peer has said that transactions for this node wait there.
-    pub fn expects_backlog(&self) -> bool {
-        self.links.values().any(|link| link.peer_backlog.is_set())
-    }
-
-    /// The peers for which transactions have been waiting for seconds.
-    pub fn saturated_links(&self, now: Duration) -> Vec<PublicKey> {
-        let is_saturated = |link: &&PacedLink| {
-            let since = link.backlog_since();
-            link.sets_pace(now) && since.is_some_and(|since| now >= since + SATURATED_AFTER)
-        };
-        let saturated = self.links.values().filter(is_saturated);
-        saturated.map(|link| link.key).collect()
+        Some(self.validators.as_ref()?.get(address)?.power.0)
     }
 }

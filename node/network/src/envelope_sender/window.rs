@@ -4,6 +4,10 @@
 //! puts *probes* between its data, and measures how long their acknowledgements take. What exceeds
 //! the shortest round trip is time in a queue. The window grows while that time is below a target,
 //! and shrinks while it is above, as in LEDBAT (RFC 6817).
+//!
+//! A delay that the smallest window does not end has another cause, such as somebody's upload or a
+//! longer route. Yielding to it would starve the link and help no vote. So it counts as part of the
+//! round trip from then on, and TCP decides the shares.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -26,6 +30,8 @@ const SILENT_AFTER: Duration = Duration::from_secs(3);
 const PROBES_MAX: usize = 64;
 /// How often the window and the shortest round trip are checked against what has happened since.
 const REVIEW_EVERY: Duration = Duration::from_secs(2);
+/// A long delay at the smallest window is accepted after this time, and three round trips.
+const FOREIGN_DELAY_AFTER: Duration = Duration::from_millis(600);
 /// The weight of earlier probes in the measured rate, for each new one.
 const RATE_MEMORY: f64 = 15.0 / 16.0;
 
@@ -36,8 +42,8 @@ struct Probe {
     /// The bytes that were sent before it, and how many of them were not acknowledged then.
     sent: u64,
     in_flight: u64,
-    /// The caller's position when it was sent.
-    position: u64,
+    /// The caller's offset when it was sent.
+    offset: u64,
 }
 
 /// What has happened since the last review.
@@ -74,6 +80,10 @@ pub(super) struct Window {
     base: Option<Duration>,
     /// When the window last held data back.
     limited_at: Option<Duration>,
+    /// Since when the smallest window has had a long delay, and its shortest round trip.
+    delayed: Option<(Duration, Duration)>,
+    /// Whether the window doubles in each round trip, until it causes a queue.
+    is_recovering: bool,
     period: Period,
     /// Decaying sums over the probes: the bytes before each, and the seconds that they took.
     queued_bytes: f64,
@@ -91,6 +101,8 @@ impl Window {
             waits_since: None,
             base: None,
             limited_at: None,
+            delayed: None,
+            is_recovering: false,
             period: Period::beginning(now),
             queued_bytes: 0.0,
             queued_seconds: 0.0,
@@ -105,9 +117,10 @@ impl Window {
         self.sent - self.acknowledged
     }
 
-    /// Whether more may be sent. Call this only if there is more.
-    pub(super) fn admits_more(&mut self, now: Duration) -> bool {
-        let is_open = self.in_flight() < self.bytes;
+    /// Whether more may be sent. Call this only if there is more. `shared` are the unacknowledged
+    /// bytes of all links that share one window, or 0.
+    pub(super) fn admits_more(&mut self, shared: u64, now: Duration) -> bool {
+        let is_open = self.in_flight().max(shared) < self.bytes;
         if !is_open {
             self.limited_at = Some(now);
         }
@@ -139,7 +152,7 @@ impl Window {
         Some(last + (2 * waited).clamp(PROBE_AGAIN_AFTER, PROBE_AGAIN_AFTER_MAX))
     }
 
-    pub(super) fn record_probe(&mut self, number: u64, position: u64, now: Duration) {
+    pub(super) fn record_probe(&mut self, number: u64, offset: u64, now: Duration) {
         if self.probes.len() == PROBES_MAX {
             self.probes.pop_front();
         }
@@ -150,11 +163,11 @@ impl Window {
             at: now,
             sent: self.sent,
             in_flight: self.in_flight(),
-            position,
+            offset,
         });
     }
 
-    /// Returns the position that was recorded with the probe, if it was awaited.
+    /// Returns the offset that was recorded with the probe, if it was awaited.
     ///
     /// A link that is behind the others accepts twice the delay. If they share its bottleneck, they
     /// then yield to it until it has caught up.
@@ -173,6 +186,7 @@ impl Window {
         let arrived = probe.sent - std::mem::replace(&mut self.acknowledged, probe.sent);
 
         let round_trip = now.saturating_sub(probe.at);
+        self.watch_for_foreign_delay(round_trip, now);
         let base = self.base.map_or(round_trip, |base| base.min(round_trip));
         self.base = Some(base);
         self.queued_bytes = self.queued_bytes * RATE_MEMORY + probe.in_flight as f64;
@@ -180,13 +194,32 @@ impl Window {
 
         let allowed = base + QUEUE_TARGET * (1 + u32::from(is_behind));
         let factor = allowed.div_duration_f64(round_trip).clamp(0.5, 2.0);
+        self.is_recovering &= factor >= 1.0;
+        let factor = if self.is_recovering { 2.0 } else { factor };
         if factor < 1.0 || self.limited_at >= Some(probe.at) {
             self.scale(factor, arrived);
         }
         self.period.window_max = self.period.window_max.max(self.bytes);
         let shortest = self.period.round_trip_min.get_or_insert(round_trip);
         *shortest = round_trip.min(*shortest);
-        Some(probe.position)
+        Some(probe.offset)
+    }
+
+    fn watch_for_foreign_delay(&mut self, round_trip: Duration, now: Duration) {
+        let is_long = self
+            .base
+            .is_some_and(|base| round_trip > base + 2 * QUEUE_TARGET);
+        if !is_long || self.bytes >= BYTES_MIN * 3 / 2 {
+            self.delayed = None;
+            return;
+        }
+        let (since, shortest) = self.delayed.get_or_insert((now, round_trip));
+        *shortest = round_trip.min(*shortest);
+        if now >= *since + FOREIGN_DELAY_AFTER.max(3 * *shortest) {
+            self.base = Some(*shortest);
+            self.delayed = None;
+            self.is_recovering = true;
+        }
     }
 
     /// Changes the window so that it is multiplied by `factor` when all of it has arrived.
@@ -207,11 +240,19 @@ impl Window {
         if ended.in_flight_max < self.bytes / 4 {
             self.bytes = (self.bytes / 2).max(BYTES_AT_FIRST);
         }
-        // A delay that the smallest window does not end has another cause, such as a download or a
-        // longer route. Yielding to it would starve the link.
+        // A short delay is accepted later than a long one, because a node's own links can cause it.
         if ended.window_max < BYTES_MIN * 5 / 4 && ended.round_trip_min.is_some() {
             self.base = ended.round_trip_min;
         }
+    }
+
+    /// The unacknowledged bytes before the last probe. Later ones stay so while the link is idle.
+    pub(super) const fn probed_in_flight(&self) -> u64 {
+        self.probed - self.acknowledged
+    }
+
+    pub(super) const fn has_unprobed_bytes(&self) -> bool {
+        self.sent > self.probed
     }
 
     pub(super) fn is_silent(&self, now: Duration) -> bool {
@@ -228,5 +269,36 @@ impl Window {
         // Until much has been sent, a few slow probes say more about the processor than the link.
         let bytes = self.queued_bytes + BYTES_AT_FIRST as f64;
         (bytes / (self.queued_seconds + overdue.as_secs_f64())) as u64
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Sends whole windows for three seconds, and returns the bytes.
+    fn send(window: &mut Window, now: &mut Duration, round_trip: Duration) -> u64 {
+        let (before, end) = (window.sent, *now + Duration::from_secs(3));
+        while *now < end {
+            window.review(*now);
+            while window.admits_more(0, *now) {
+                window.record_sent(window.step_bytes());
+            }
+            let number = window.sent;
+            window.record_probe(number, 0, *now);
+            *now += round_trip;
+            window.acknowledge(number, false, *now);
+        }
+        window.sent - before
+    }
+
+    #[test]
+    fn a_window_does_not_yield_to_a_delay_that_it_does_not_cause() {
+        let mut now = Duration::from_millis(1);
+        let mut window = Window::new(Duration::ZERO);
+        window.record_probe(0, 0, Duration::ZERO);
+        window.acknowledge(0, false, now);
+        let sent = send(&mut window, &mut now, Duration::from_millis(200));
+        assert!(sent > 1 << 20, "{sent}");
     }
 }

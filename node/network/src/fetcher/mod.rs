@@ -4,7 +4,8 @@
 //! and later a verdict on each answer. What one fetch learns about a peer helps all others.
 //!
 //! - Holders are asked first. Among them, the peer that has helped last comes first, then
-//!   validators, and last the peers that have failed recently or have lied.
+//!   validators, and last the peers that have failed recently or have lied. A follower tries one
+//!   other follower before the validators, to spare their uplinks.
 //! - One peer is asked at a time, because a slow link has no room for two copies. Unknown peers are
 //!   asked several at once, because keys cost nothing and most of them may be silent.
 //! - An answer that arrives at a minimum rate postpones the next request. A slower answer is still
@@ -83,6 +84,7 @@ pub struct Fetcher<K> {
     salt: u8,
     connected: BTreeSet<PublicKey>,
     validators: BTreeSet<PublicKey>,
+    is_follower: bool,
     reputations: Reputations,
     fetches: BTreeMap<K, Fetch>,
     requests: BTreeMap<RequestId, OpenRequest<K>>,
@@ -96,6 +98,7 @@ impl<K: Copy + Ord> Fetcher<K> {
             salt: own.0[0],
             connected: BTreeSet::new(),
             validators: BTreeSet::new(),
+            is_follower: false,
             reputations: Reputations::default(),
             fetches: BTreeMap::new(),
             requests: BTreeMap::new(),
@@ -111,7 +114,8 @@ impl<K: Copy + Ord> Fetcher<K> {
         self.connected = connected;
     }
 
-    pub fn set_validators(&mut self, set: &ValidatorSet) {
+    pub fn set_validators(&mut self, set: &ValidatorSet, is_follower: bool) {
+        self.is_follower = is_follower;
         self.validators = set.iter().map(|one| one.public_key).collect();
     }
 
@@ -303,7 +307,7 @@ impl<K: Copy + Ord> Fetcher<K> {
         }
         let candidates = self.candidates(key, now);
         let is_known = |peer: &PublicKey| self.is_validator(peer) || self.is_best(peer);
-        let count = if candidates.first().is_some_and(is_known) {
+        let count = if candidates.first().is_some_and(is_known) || self.tries_follower(key) {
             1
         } else {
             UNKNOWN_PEERS_AT_ONCE
@@ -320,6 +324,10 @@ impl<K: Copy + Ord> Fetcher<K> {
             fetch.due = now + doubled(policy.patience, fetch.turns, policy.patience_max);
             fetch.turns = fetch.turns.saturating_add(1);
         }
+    }
+
+    fn tries_follower(&self, key: K) -> bool {
+        self.is_follower && self.fetches[&key].turns == 0
     }
 
     /// The peers that may be asked now, the most promising first.
@@ -350,6 +358,8 @@ impl<K: Copy + Ord> Fetcher<K> {
             );
             let turn = fetch.policy.spreads_load.then_some(known.last_request);
             let standing = (
+                // One that has failed before is unlikely to be as fast as a validator.
+                !(self.tries_follower(key) && !self.is_validator(peer) && known.failures == 0),
                 !self.is_best(peer),
                 !self.is_validator(peer),
                 known.failures,

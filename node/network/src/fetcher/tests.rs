@@ -17,7 +17,7 @@ impl Bench {
         let peers = Vec::from_iter((0..90).map(|number| key(number).public_key()));
         let mut fetcher = Fetcher::new(&peers[0]);
         fetcher.set_connected(peers[1..].iter().copied().collect());
-        fetcher.set_validators(&validator_set(&keys(1, 4)));
+        fetcher.set_validators(&validator_set(&keys(1, 4)), false);
         Self {
             fetcher,
             peers,
@@ -133,4 +133,14 @@ fn in_a_backfill_peers_take_turns_rest_after_a_failure_and_get_no_chance_after_a
         assert_eq!(bench.answer(verdict), expected);
         bench.now += Duration::from_secs(pause_s);
     }
+}
+
+#[test]
+fn a_follower_tries_one_other_follower_before_the_validators() {
+    let mut bench = Bench::new();
+    let validators = validator_set(&keys(1, 4));
+    bench.fetcher.set_validators(&validators, true);
+    bench.want(FetchPolicy::BLOCKS, 1..20);
+    assert!(matches!(bench.next(0)[..], [(_, 5..)]));
+    assert!(matches!(bench.next(0)[..], [(_, 1..=4)]));
 }

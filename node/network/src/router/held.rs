@@ -11,6 +11,7 @@ use replica::message::{Message, SignedVote};
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
+    time::Duration,
 };
 
 /// Two rounds of the largest set. Older rounds live on in sets.
@@ -23,10 +24,11 @@ pub(super) struct HeldMessage {
     pub signer: Option<Address>,
     /// Whether it came from its signer. Then other nodes may have got something else.
     pub is_first_hand: bool,
+    pub held_at: Duration,
 }
 
 impl HeldMessage {
-    pub fn new(message: Message, from: Option<Address>) -> Self {
+    pub fn new(message: Message, from: Option<Address>, now: Duration) -> Self {
         let signer = match &message {
             Message::Vote(signed) => Some(signed.vote.validator),
             Message::Proposal(signed, _) => Some(signed.proposal.proposer),
@@ -36,6 +38,14 @@ impl HeldMessage {
             packet: Arc::new(Packet::Message(message)),
             signer,
             is_first_hand: signer.is_some() && signer == from,
+            held_at: now,
+        }
+    }
+
+    pub fn message(&self) -> Option<&Message> {
+        match &*self.packet {
+            Packet::Message(message) => Some(message),
+            _ => None,
         }
     }
 
@@ -55,7 +65,7 @@ impl HeldMessage {
         signed.proposal.proof_of_lock.is_none() && blocks.contains(&signed.proposal.block)
     }
 
-    fn proposed(&self) -> Option<(Round, BlockHash)> {
+    pub fn proposed(&self) -> Option<(Round, BlockHash)> {
         match &*self.packet {
             Packet::Message(Message::Proposal(signed, _)) => {
                 Some((signed.proposal.round, signed.proposal.block))
@@ -65,9 +75,7 @@ impl HeldMessage {
     }
 
     fn set_subject(&self) -> Option<SetSubject> {
-        let Packet::Message(message) = &*self.packet else {
-            return None;
-        };
+        let message = self.message()?;
         let round = message.votes().first()?.vote.round;
         match message {
             Message::Polka(_) => Some(SetSubject::Polka(round)),

@@ -1,9 +1,10 @@
 //! The peers of a router: what each needs, and from that what this node asks of each.
 
 use super::held::HeldMessage;
-use crate::packet::{HEARTBEAT_VERSION, Needs};
-use ledger::{hash::Address, keys::PublicKey};
+use crate::{greeting::Needs, packet::HEARTBEAT_VERSION};
+use ledger::{hash::Address, keys::PublicKey, units::Height};
 use std::{
+    cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
     time::Duration,
@@ -11,9 +12,13 @@ use std::{
 
 /// The most relays between two validators. It also ends a request that goes round in a circle.
 const RELAYS_MAX: u8 = 6;
-/// Peers that get votes although they are neither validators nor configured: the oldest ones.
+/// Peers that get votes although they are neither validators nor configured.
 const STRANGERS_MAX: usize = 8;
-/// The validators from which a node without a vote gets the decided blocks.
+/// The same at a node that is connected to a quorum, where few of them can be needed.
+const STRANGERS_BESIDE_QUORUM_MAX: usize = 2;
+/// Such peers that get blocks without a subscription, and so without pacing.
+const BLOCK_STRANGERS_MAX: usize = 4;
+/// The validators from which a follower gets the decided blocks, if no peer offers their feed.
 const FEEDERS: usize = 2;
 /// The validators that relay the messages of one that this node is not connected to.
 const RELAYS_ASKED: usize = 2;
@@ -25,7 +30,6 @@ pub(super) const FEW_PEERS: usize = 8;
 pub struct PeerLink {
     pub key: PublicKey,
     pub is_configured: bool,
-    pub is_flooding: bool,
     /// The number of its direct stream, higher for a newer one. `None` if only gossip reaches it.
     pub stream: Option<u64>,
     /// `None` until it has said something.
@@ -49,6 +53,15 @@ pub(super) struct Turns {
     pub relays: usize,
     /// Whether the chosen relays may be faulty.
     pub doubts_relays: bool,
+    pub wants_blocks: bool,
+}
+
+/// What decides how many unknown peers a node serves, and which.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct StrangerRoom {
+    pub reaches_quorum: bool,
+    pub is_saturated: bool,
+    pub turn: usize,
 }
 
 #[derive(Debug)]
@@ -58,11 +71,14 @@ pub(super) struct LinkState {
     pub served: BTreeSet<Address>,
     /// The signers whose earlier messages it has got.
     pub repeated: BTreeSet<Address>,
-    is_refused: bool,
-    /// It would need gossip, but floods or is one of a crowd, and leads to no missing validator.
-    pub is_left_out: bool,
+    /// It has no direct stream, and gets all messages by gossipsub.
+    pub gets_gossip: bool,
+    /// It has asked for decided blocks without a subscription, and gets them.
+    pub gets_blocks: bool,
+    /// The last height at which it was the first to bring a message of another node.
+    pub relayed_at: Option<Height>,
     /// What this node has last asked of it.
-    requested: Option<Needs>,
+    pub requested: Option<Needs>,
     /// Whether it has got the last decided block.
     pub has_decision: bool,
     /// When it may next get messages again.
@@ -76,15 +92,6 @@ impl LinkState {
             Some(signer) => self.served.contains(signer),
             None => self.served.iter().any(|signer| signer != own),
         }
-    }
-
-    /// It has no direct stream, or too many strangers came before it.
-    const fn needs_gossip(&self) -> bool {
-        self.link.stream.is_none() || self.is_refused
-    }
-
-    pub fn wants_blocks(&self) -> bool {
-        self.link.needs.as_ref().is_some_and(|needs| needs.blocks)
     }
 }
 
@@ -113,8 +120,9 @@ impl Links {
                     link,
                     served: BTreeSet::new(),
                     repeated: BTreeSet::new(),
-                    is_refused: false,
-                    is_left_out: false,
+                    gets_gossip: false,
+                    gets_blocks: false,
+                    relayed_at: None,
                     requested: None,
                     has_decision: false,
                     repeat_from: Duration::ZERO,
@@ -125,52 +133,46 @@ impl Links {
         changed
     }
 
-    /// Whether some peer gets consensus messages by gossip alone. It may be the only way to a
-    /// validator.
-    pub fn need_gossip(&self) -> bool {
-        let mut peers = self.0.values();
-        peers.any(|peer| peer.needs_gossip() && !peer.is_left_out)
-    }
-
-    /// Decides who gets votes.
-    pub fn serve(&mut self, own: &Address, validators: &BTreeSet<Address>) {
-        let mut peers: Vec<_> = self.0.iter_mut().collect();
-        peers.sort_by_key(|(_, peer)| peer.link.stream);
-        let mut strangers = 0;
-        for (address, peer) in peers {
-            let asked = peer
-                .link
-                .needs
-                .iter()
-                .flat_map(|needs| needs.signers.keys());
-            peer.is_refused = false;
-            peer.served = asked.filter(|a| validators.contains(a)).copied().collect();
-            if !peer.served.is_empty() && !peer.link.is_configured && !validators.contains(address)
-            {
-                strangers += 1;
-                if strangers > STRANGERS_MAX {
-                    peer.served.clear();
-                    peer.is_refused = true;
-                }
-            }
-            peer.repeated.retain(|signer| peer.served.contains(signer));
-        }
-        self.leave_out_a_crowd(own, validators);
-    }
-
-    /// A node that is connected to all validators can relay between any two of them. So it gossips no
-    /// votes for a crowd of strangers or for one that floods it. They follow the chain by block sync.
-    fn leave_out_a_crowd(&mut self, own: &Address, validators: &BTreeSet<Address>) {
-        let is_stranger = |address: &Address, peer: &LinkState| {
-            peer.needs_gossip() && !peer.link.is_configured && !validators.contains(address)
-        };
-        let strangers = self.0.iter().filter(|(a, peer)| is_stranger(a, peer));
-        let is_crowded = strangers.count() > STRANGERS_MAX;
-        let is_linked = |validator| validator == own || self.0.contains_key(validator);
-        let reaches_all = validators.iter().all(is_linked);
+    /// Decides who gets votes and blocks. Validators and configured peers get what they ask for.
+    pub fn serve(&mut self, validators: &BTreeSet<Address>, room: StrangerRoom) {
+        let mut strangers = Vec::new();
         for (address, peer) in &mut self.0 {
-            peer.is_left_out =
-                reaches_all && is_stranger(address, peer) && (is_crowded || peer.link.is_flooding);
+            let needs = peer.link.needs.as_deref();
+            let asked = needs.iter().flat_map(|needs| needs.signers.keys());
+            peer.served = asked.filter(|a| validators.contains(a)).copied().collect();
+            let is_validator = validators.contains(address);
+            let may_relay = is_validator || !room.reaches_quorum;
+            peer.gets_gossip = peer.link.stream.is_none() && (may_relay || !room.is_saturated);
+            peer.gets_blocks = needs.is_some_and(|needs| needs.blocks) && !room.is_saturated;
+            if !is_validator && !peer.link.is_configured {
+                strangers.push(peer);
+            }
+        }
+        strangers.sort_by_key(|peer| peer.link.stream);
+        let with_blocks = strangers.iter_mut().filter(|peer| peer.gets_blocks);
+        for peer in with_blocks.skip(BLOCK_STRANGERS_MAX) {
+            peer.gets_blocks = false;
+        }
+        strangers.retain(|peer| peer.gets_gossip || !peer.served.is_empty());
+        let slots = if room.reaches_quorum {
+            STRANGERS_BESIDE_QUORUM_MAX
+        } else {
+            STRANGERS_MAX
+        };
+        // Half of the slots go to the peers that have relayed last. The others change when the
+        // chain stalls, so that no crowd can shut out the one peer that leads to a validator.
+        strangers.sort_by_key(|peer| Reverse(peer.relayed_at));
+        let proven = strangers.iter().filter(|peer| peer.relayed_at.is_some());
+        let proven = proven.count().min(slots / 2);
+        let others = &mut strangers[proven..];
+        others.sort_by_key(|peer| peer.link.stream);
+        others.rotate_left(room.turn.wrapping_mul(slots / 2) % others.len().max(1));
+        for peer in strangers.into_iter().skip(slots) {
+            peer.served.clear();
+            peer.gets_gossip = false;
+        }
+        for peer in self.0.values_mut() {
+            peer.repeated.retain(|signer| peer.served.contains(signer));
         }
     }
 
@@ -193,9 +195,9 @@ impl Links {
     }
 
     /// The signers whose messages this node must get, for itself or for its peers.
-    fn wanted(&self, own: &Address, validators: &BTreeSet<Address>) -> BTreeMap<Address, u8> {
+    pub fn wanted(&self, own: &Address, validators: &BTreeSet<Address>) -> BTreeMap<Address, u8> {
         let mut wanted = BTreeMap::new();
-        if validators.contains(own) || self.need_gossip() {
+        if validators.contains(own) || self.0.values().any(|peer| peer.gets_gossip) {
             wanted.extend(validators.iter().map(|signer| (*signer, 0)));
         } else {
             for peer in self.0.values() {
@@ -212,30 +214,33 @@ impl Links {
         wanted
     }
 
-    /// The peers to ask for the messages of `signer`: two validators that are connected to it.
-    /// Without such validators, the path may lead through any peer. Each validator gets all
+    /// The peers to ask for the messages of `signer`: two that are connected to it, validators if
+    /// possible. Without such peers, the path may lead through any peer. Each validator gets all
     /// messages for itself, so a few of them still suffice.
     fn relays_of(
         &self,
         signer: &Address,
+        own: &Address,
         validators: &BTreeSet<Address>,
         turns: Turns,
     ) -> Vec<Address> {
-        let (mut voters, others): (Vec<_>, Vec<_>) = self
-            .0
-            .iter()
-            .partition(|(address, _)| validators.contains(address));
+        let mut peers = Vec::from_iter(&self.0);
         // This order hardly changes when peers come and go, so the same relays stay.
         let salt = signer.0[1] ^ turns.relays.wrapping_mul(157).to_le_bytes()[0];
-        voters.sort_by_key(|(address, _)| address.0[1] ^ salt);
-        let reaching = voters.iter().filter(|(_, peer)| {
-            peer.link
-                .needs
-                .as_ref()
-                .is_some_and(|needs| !needs.unreached.contains(signer))
-        });
-        let mut relays = Vec::from_iter(reaching.take(RELAYS_ASKED));
-        if relays.len() < RELAYS_ASKED || turns.doubts_relays {
+        peers.sort_by_key(|(address, _)| address.0[1] ^ salt);
+        let (voters, others): (Vec<_>, Vec<_>) = peers
+            .into_iter()
+            .partition(|(address, _)| validators.contains(address));
+        let reaches = |(_, peer): &&(_, &LinkState)| {
+            let mut needs = peer.link.needs.iter();
+            needs.any(|needs| !needs.unreached.contains(signer))
+        };
+        let mut relays = Vec::from_iter(voters.iter().filter(reaches).take(RELAYS_ASKED));
+        let needs_more = relays.len() < RELAYS_ASKED;
+        if needs_more || !validators.contains(own) {
+            relays.extend(others.iter().filter(reaches).take(RELAYS_ASKED));
+        }
+        if relays.is_empty() || needs_more && validators.contains(own) || turns.doubts_relays {
             let count = if voters.len() <= FEW_PEERS {
                 FEW_PEERS
             } else {
@@ -265,13 +270,13 @@ impl Links {
         let is_unreached = |signer: &&Address| *signer != own && !self.0.contains_key(signer);
         let unreached: BTreeSet<Address> =
             validators.iter().filter(is_unreached).copied().collect();
-        let relays_of = |signer| self.relays_of(signer, validators, turns);
+        let relays_of = |signer| self.relays_of(signer, own, validators, turns);
         let relayed = wanted
             .iter()
             .filter(|(signer, _)| unreached.contains(signer));
         let relayed =
             Vec::from_iter(relayed.map(|(signer, hops)| (*signer, *hops, relays_of(signer))));
-        let feeders = if validators.contains(own) {
+        let feeders = if validators.contains(own) || !turns.wants_blocks {
             Vec::new()
         } else {
             self.choose(validators, FEEDERS, turns.feeders)
@@ -291,6 +296,7 @@ impl Links {
                 signers,
                 blocks: feeders.contains(address),
                 unreached: unreached.clone(),
+                ..Needs::default()
             };
             if peer.link.stream.is_some() && peer.requested.as_ref() != Some(&needs) {
                 peer.requested = Some(needs.clone());

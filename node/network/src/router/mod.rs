@@ -9,14 +9,13 @@
 //! another signer, the peer also sends that signer's earlier messages of the current height.
 //!
 //! - A validator asks each other validator for that one's own messages. So each travels once.
-//! - For a validator that it is not connected to, it asks two validators that are, or else more
-//!   peers. A peer without a vote asks on in turn. A validator that is down costs nothing.
+//! - For a validator that it is not connected to, it asks two peers that are, or else more peers.
+//!   A follower asks on in turn. A validator that is down costs nothing.
 //! - A set of votes is large, and most validators have its votes. So each node passes it to a few.
-//! - A node without a vote asks two validators for each decided block with its certificate.
-//! - A node with a peer that only gossip reaches gossips all messages, its own and those of others.
-//!   So does a node that more than eight strangers ask for votes. But if more than eight strangers
-//!   would need gossip, it does so for them only while it lacks a link to a validator. The same
-//!   holds for a stranger that floods it.
+//! - Followers get decided blocks as a feed (see `relay`). Among earlier releases, which offer no
+//!   feeds, a follower asks two validators for each block with its certificate.
+//! - A peer without a direct stream gets all messages by gossipsub, which no other peer gets.
+//! - Only a few peers are served that are neither validators nor configured.
 //!
 //! # Faulty validators
 //! A faulty validator may send to some nodes only, or different things to each.
@@ -33,13 +32,17 @@ mod tests;
 
 pub use links::PeerLink;
 
-use crate::packet::{Needs, Packet};
+use crate::{greeting::Needs, packet::Packet};
 use held::{HeldHeight, HeldMessage};
 use ledger::{
-    certificate::Certificate, hash::Address, keys::PublicKey, state::entries::ValidatorSets,
-    units::Height,
+    certificate::Certificate,
+    hash::Address,
+    keys::PublicKey,
+    state::entries::ValidatorSets,
+    units::{Height, Power},
+    validators::ValidatorSet,
 };
-use links::{FEW_PEERS, LinkState, Links, Turns};
+use links::{FEW_PEERS, LinkState, Links, StrangerRoom, Turns};
 use repair::StuckTimer;
 use replica::message::{Message, SignedVote, VoteSet};
 use std::{
@@ -62,11 +65,22 @@ const FEEDERS_PAUSE: Duration = Duration::from_secs(1);
 pub enum Route {
     /// Send all packets to each of the peers, on their direct streams.
     Direct(Vec<PublicKey>, Vec<Arc<Packet>>),
+    /// Publish a message to these peers, which have no direct streams.
     Gossip {
+        to: Vec<PublicKey>,
         packet: Arc<Packet>,
         is_own: bool,
     },
     Greeting(PublicKey, Needs),
+}
+
+/// What a node does for the votes of others.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct VoteRelaying {
+    /// The peers that get votes from it.
+    pub served: BTreeSet<Address>,
+    /// Whether it asks for the messages of all validators.
+    pub gets_all: bool,
 }
 
 /// The last decided block.
@@ -78,13 +92,17 @@ struct Decision {
 }
 
 impl Decision {
-    fn messages(&self) -> Vec<HeldMessage> {
+    fn votes(&self) -> Message {
         let signatures = self.certificate.signatures.iter();
         let votes = signatures.map(|signed| SignedVote {
             vote: self.certificate.vote(signed.validator),
             signature: signed.signature,
         });
-        let votes = HeldMessage::new(Message::RoundEnded(VoteSet(votes.collect())), None);
+        Message::RoundEnded(VoteSet(votes.collect()))
+    }
+
+    fn messages(&self) -> Vec<HeldMessage> {
+        let votes = HeldMessage::new(self.votes(), None, Duration::ZERO);
         self.proposal.iter().cloned().chain([votes]).collect()
     }
 }
@@ -100,9 +118,15 @@ pub struct Router {
     /// The sorted validators of this height, and those of the next.
     voters: [Vec<Address>; 2],
     links: Links,
-    /// The signers that some peer gets. Cached like `gossips`, so that a vote reads no links.
+    /// The validators of this height, with their powers.
+    next_set: Option<ValidatorSet>,
+    /// The signers that some peer gets. Cached like `gossip_peers`, so that a vote reads no links.
     served: BTreeSet<Address>,
-    gossips: bool,
+    gossip_peers: Vec<PublicKey>,
+    room: StrangerRoom,
+    wants_blocks: bool,
+    /// Set when it may have changed, until it is taken.
+    relaying: Option<VoteRelaying>,
     /// The messages of this height and the next.
     held: BTreeMap<Height, HeldHeight>,
     decision: Option<Decision>,
@@ -129,8 +153,12 @@ impl Router {
             height: None,
             validators: BTreeSet::new(),
             links: Links::default(),
+            next_set: None,
             served: BTreeSet::new(),
-            gossips: false,
+            gossip_peers: Vec::new(),
+            room: StrangerRoom::default(),
+            wants_blocks: false,
+            relaying: None,
             held: BTreeMap::new(),
             decision: None,
             due_repeats: BTreeSet::new(),
@@ -160,7 +188,8 @@ impl Router {
         self.voters =
             [&sets.next, &sets.after_next].map(|set| set.iter().map(|one| one.address).collect());
         let validators: BTreeSet<Address> = self.voters.iter().flatten().copied().collect();
-        if validators != self.validators {
+        if validators != self.validators || self.next_set.as_ref() != Some(&sets.next) {
+            self.next_set = Some(sets.next.clone());
             self.validators = validators;
             self.ask_peers();
         }
@@ -183,6 +212,66 @@ impl Router {
         self.tick(now);
     }
 
+    /// Whether followers should get nothing that is not paced.
+    pub fn set_saturated(&mut self, is_saturated: bool) {
+        self.has_due_greetings |= self.room.is_saturated != is_saturated;
+        self.room.is_saturated = is_saturated;
+    }
+
+    /// Whether this follower needs decided blocks, and no peer offers their feed.
+    pub fn set_wants_blocks(&mut self, wants_blocks: bool) {
+        if std::mem::replace(&mut self.wants_blocks, wants_blocks) != wants_blocks {
+            self.ask_peers();
+        }
+    }
+
+    /// `None` if nothing has changed since the last call.
+    pub const fn take_relaying(&mut self) -> Option<VoteRelaying> {
+        self.relaying.take()
+    }
+
+    /// Repeats the greetings of these peers, because their part about feeds has changed.
+    pub fn greet_again(&mut self, peers: &[PublicKey]) {
+        for peer in peers {
+            let is_greeted = |route: &Route| matches!(route, Route::Greeting(to, _) if to == peer);
+            let link = self.links.0.get(&peer.address());
+            if let Some(needs) = link.and_then(|link| link.requested.clone())
+                && !self.routes.iter().any(is_greeted)
+            {
+                self.routes.push(Route::Greeting(*peer, needs));
+            }
+        }
+    }
+
+    fn serve(&mut self) {
+        self.room.reaches_quorum = self.next_set.as_ref().is_some_and(|set| {
+            let is_reached =
+                |address: &Address| *address == self.own || self.links.0.contains_key(address);
+            let reached = set.iter().filter(|one| is_reached(&one.address));
+            set.is_quorum(Power(reached.map(|one| one.power.0).sum()))
+        });
+        self.links.serve(&self.validators, self.room);
+        let peers = self.links.0.values();
+        self.served = peers
+            .clone()
+            .flat_map(|peer| &peer.served)
+            .copied()
+            .collect();
+        let gossip_peers = peers.filter(|peer| peer.gets_gossip);
+        self.gossip_peers = gossip_peers.map(|peer| peer.link.key).collect();
+        let served = self.links.0.iter();
+        let served = served.filter(|(_, peer)| !peer.served.is_empty() || peer.gets_gossip);
+        self.relaying = Some(VoteRelaying {
+            served: served.map(|(address, _)| *address).collect(),
+            gets_all: self.links.wanted(&self.own, &self.validators).len() == self.validators.len(),
+        });
+    }
+
+    /// Whether this node votes, or relays votes. Such a node notices when a height is stuck.
+    fn takes_part(&self) -> bool {
+        self.validators.contains(&self.own) || !self.served.is_empty()
+    }
+
     fn ask_peers(&mut self) {
         self.greet(false);
     }
@@ -191,24 +280,15 @@ impl Router {
         if self.height.is_none() {
             return;
         }
-        self.links.serve(&self.own, &self.validators);
-        self.served = self
-            .links
-            .0
-            .values()
-            .flat_map(|peer| &peer.served)
-            .copied()
-            .collect();
-        self.gossips = self.links.need_gossip();
+        self.serve();
         if only_new && !self.links.has_ungreeted_peer() {
             return;
         }
         let turns = Turns {
             feeders: self.turn,
             relays: self.relay_turn,
-            // A node without a vote would not notice that its relays send nothing.
-            doubts_relays: self.doubts_relays_until.is_some()
-                || !self.validators.contains(&self.own),
+            doubts_relays: self.doubts_relays_until.is_some(),
+            wants_blocks: self.wants_blocks,
         };
         for (peer, needs) in self
             .links
@@ -218,52 +298,25 @@ impl Router {
         }
     }
 
-    /// Whether consensus messages that arrive by gossip must be forwarded by gossip.
-    pub const fn gossips(&self) -> bool {
-        self.gossips
-    }
-
-    /// Whether a message that this peer has gossiped must be forwarded by gossip. The list of peers
-    /// lags behind the network, and a peer that it lacks may be one that only gossip reaches.
+    /// Whether a message that this peer has gossiped must be forwarded by gossipsub. The list of
+    /// peers lags behind the network, and a peer that it lacks may be one without a direct stream.
     pub fn forwards_gossip_of(&self, peer: &PublicKey) -> bool {
-        self.gossips() || !self.links.0.contains_key(&peer.address())
+        self.gossip_peers.iter().any(|other| other != peer)
+            || !self.links.0.contains_key(&peer.address())
     }
 
-    /// Whether some peer may lack the transactions that a validator has sent to all of its own.
+    /// Whether some peer may lack what a validator has sent to all of its own.
     pub fn has_peer_without(&self, validator: &Address) -> bool {
-        let peers = self.links.0.values().filter(|peer| !peer.is_left_out);
-        let mut needs = peers.map(|peer| peer.link.needs.as_ref());
+        let mut needs = self.links.0.values().map(|peer| peer.link.needs.as_ref());
         needs.any(|needs| needs.is_none_or(|needs| needs.unreached.contains(validator)))
-    }
-
-    /// Whether some peer may lead to a validator that lacks what a node without a vote has sent to
-    /// all of its own peers.
-    pub fn has_peer_beyond(&self, origin: &Address) -> bool {
-        let needs = self
-            .links
-            .0
-            .get(origin)
-            .and_then(|p| p.link.needs.as_deref());
-        let Some(Needs { unreached, .. }) = needs else {
-            return true;
-        };
-        let others = self.links.0.iter().filter(|(a, _)| *a != origin);
-        let mut others = others.map(|(_, peer)| peer.link.needs.as_deref());
-        let reaches_more = |needs: Option<&Needs>| match needs {
-            Some(needs) => !unreached.is_subset(&needs.unreached),
-            None => !unreached.is_empty(),
-        };
-        self.validators.is_subset(unreached) || others.any(reaches_more)
     }
 
     /// Sends a message of this node.
     pub fn broadcast(&mut self, message: Message, now: Duration) {
         let own = self.own;
         let (held, _) = self.hold(message, None, now);
-        // Gossip takes a node's own messages to all its peers.
-        if self.gossips() {
-            self.gossip(held, true)
-        } else if held.signer.is_none() {
+        self.gossip(&held, true);
+        if held.signer.is_none() {
             self.fan_out(&[held], |_, peer| peer.served.contains(&own))
         } else {
             self.send([&held], |_, peer| peer.served.contains(&own))
@@ -281,6 +334,12 @@ impl Router {
             }
             return;
         }
+        if is_new
+            && !held.is_first_hand
+            && let Some(peer) = self.links.0.get_mut(&from)
+        {
+            peer.relayed_at = self.height;
+        }
         let own = self.own;
         let needs_it = |address: &Address, peer: &LinkState| {
             *address != from && peer.needs_relayed(&held, &own)
@@ -296,7 +355,7 @@ impl Router {
             });
         }
         if !by_gossip {
-            self.gossip(held, false);
+            self.gossip(&held, false);
         }
     }
 
@@ -316,51 +375,59 @@ impl Router {
         now: Duration,
     ) -> (HeldMessage, bool) {
         let about = message.height();
-        let held = HeldMessage::new(message, from);
+        let held = HeldMessage::new(message, from, now);
         let is_near = self
             .height
             .is_some_and(|at| about == at || about == at.next());
         let is_new = is_near && self.held.entry(about).or_default().add(&held);
-        if is_new && self.validators.contains(&self.own) {
+        if is_new && self.takes_part() {
             self.stuck.start(now);
             if self.height == Some(about) {
-                self.stuck.record_progress(from.is_none(), now);
+                // A relay has no messages of its own that would show progress.
+                let is_progress = from.is_none() || !self.validators.contains(&self.own);
+                self.stuck.record_progress(is_progress, now);
             }
         }
         (held, is_new)
     }
 
-    /// A block is decided. `sets` are the validators after it.
-    pub fn commit(&mut self, certificate: &Certificate, sets: &ValidatorSets, now: Duration) {
+    /// A block is decided. `sets` are the validators after it. Returns its proposal, if that has come
+    /// through this router, and its certificate as a set of votes.
+    pub fn commit(
+        &mut self,
+        certificate: &Certificate,
+        sets: &ValidatorSets,
+        now: Duration,
+    ) -> (Option<Message>, Message) {
         let ended = self.held.remove(&certificate.height).unwrap_or_default();
         self.held.retain(|height, _| *height > certificate.height);
         let decision = Decision {
             proposal: ended.decided_proposal(certificate),
             certificate: certificate.clone(),
         };
-        if self.links.0.values().any(LinkState::wants_blocks) {
-            self.send(&decision.messages(), |_, peer| peer.wants_blocks());
+        if self.links.0.values().any(|peer| peer.gets_blocks) {
+            self.send(&decision.messages(), |_, peer| peer.gets_blocks);
         }
         for peer in self.links.0.values_mut() {
-            peer.has_decision = peer.wants_blocks();
+            peer.has_decision = peer.gets_blocks;
         }
         self.send_to_validators(&ended.dissent());
-        if decision.proposal.is_none()
-            && !self.validators.contains(&self.own)
-            && now >= self.turn_ends
-        {
+        if decision.proposal.is_none() && self.wants_blocks && now >= self.turn_ends {
             (self.turn, self.turn_ends) = (self.turn.wrapping_add(1), now + FEEDERS_PAUSE);
             self.ask_peers();
         }
+        let proposal = decision.proposal.as_ref().and_then(HeldMessage::message);
+        let messages = (proposal.cloned(), decision.votes());
         self.decision = Some(decision);
         self.begin(certificate.height, sets);
-        if !self.held.is_empty() && self.validators.contains(&self.own) {
+        if !self.held.is_empty() && self.takes_part() {
             self.stuck.start(now);
         }
         self.has_due_greetings |= self
             .doubts_relays_until
             .take_if(|until| *until <= now)
             .is_some();
+        messages
     }
 
     /// When to call [`Router::tick`].
@@ -389,9 +456,13 @@ impl Router {
         }
     }
 
-    fn gossip(&mut self, HeldMessage { packet, .. }: HeldMessage, is_own: bool) {
-        if self.gossips() {
-            self.routes.push(Route::Gossip { packet, is_own });
+    fn gossip(&mut self, held: &HeldMessage, is_own: bool) {
+        if !self.gossip_peers.is_empty() {
+            self.routes.push(Route::Gossip {
+                to: self.gossip_peers.clone(),
+                packet: Arc::clone(&held.packet),
+                is_own,
+            });
         }
     }
 

@@ -25,6 +25,8 @@ const DOUBT_RELAYS_AFTER: u32 = 4;
 const DOUBT_RELAYS_FOR: Duration = Duration::from_secs(30);
 /// A peer gets messages again at most this often, and fewer at once than may wait there.
 pub(super) const REPEAT_PAUSE: Duration = Duration::from_millis(200);
+/// A proposal is large, and may wait this long on a busy link. A second copy would only add to that.
+const PROPOSAL_IN_FLIGHT_MAX: Duration = Duration::from_secs(1);
 const REPEATED_VOTES_MAX: usize = 448;
 
 #[derive(Debug, Default)]
@@ -73,9 +75,14 @@ impl Router {
         if self.stuck.requests >= DOUBT_RELAYS_AFTER && self.stuck.requests.is_power_of_two() {
             self.doubts_relays_until = Some(now + DOUBT_RELAYS_FOR);
             self.relay_turn = self.relay_turn.wrapping_add(1);
+        }
+        if self.stuck.requests >= DOUBT_RELAYS_AFTER {
+            self.room.turn = self.room.turn.wrapping_add(1);
             self.has_due_greetings = true;
         }
-        let Some(height) = self.height else {
+        // A relay asks later than the validators, which ask the same.
+        let is_due = self.validators.contains(&self.own) || self.stuck.requests > 1;
+        let Some(height) = self.height.filter(|_| is_due) else {
             return;
         };
         let summary = self
@@ -115,11 +122,21 @@ impl Router {
             return;
         }
         peer.repeat_from = now + REPEAT_PAUSE;
+        if !self.validators.contains(&self.own) && self.height == Some(height) {
+            // This relay may have got no message that would have started its timer.
+            self.stuck.start(now);
+        }
         let decision = self.decision.iter();
         let decision = decision.filter(|decision| decision.certificate.height == height);
         let mut messages: Vec<_> = decision.flat_map(Decision::messages).collect();
         let held = self.held.get(&height).into_iter().flat_map(HeldHeight::all);
         messages.extend(held.filter(|held| held.signer != Some(address)).cloned());
+        messages.retain(|held| {
+            let was_sent = held
+                .signer
+                .is_some_and(|signer| peer.served.contains(&signer));
+            !(was_sent && held.proposed().is_some() && now < held.held_at + PROPOSAL_IN_FLIGHT_MAX)
+        });
         let voters = &self.voters[usize::from(Some(height) > self.height)];
         messages.retain(|held| match request {
             Packet::Holds(summary) => !held.is_in(summary, voters),
@@ -138,7 +155,7 @@ impl Router {
             self.due_repeats.insert(address);
             return;
         }
-        let lacks_decision = peer.wants_blocks() && !peer.has_decision;
+        let lacks_decision = peer.gets_blocks && !peer.has_decision;
         peer.has_decision |= lacks_decision;
         let decision = self.decision.iter().filter(|_| lacks_decision);
         let mut messages: Vec<_> = decision.flat_map(Decision::messages).collect();

@@ -109,7 +109,6 @@ impl Routers {
         links.push(PeerLink {
             key: public(peer),
             is_configured: false,
-            is_flooding: false,
             stream,
             needs: None,
             protocol: Some(crate::HEARTBEAT_VERSION),
@@ -119,6 +118,7 @@ impl Routers {
             .routers
             .entry(node)
             .or_insert_with(|| Router::new(&public(node)));
+        router.set_wants_blocks(true);
         router.begin(Height(0), &sets());
         router.set_links(links.clone(), self.now);
     }
@@ -140,7 +140,7 @@ impl Routers {
 
     fn commit(&mut self, node: u8) {
         self.act(node, |router, now| {
-            router.commit(&certificate(), &sets(), now)
+            router.commit(&certificate(), &sets(), now);
         });
     }
 
@@ -357,9 +357,13 @@ fn strangers_get_votes_only_while_they_are_few_and_not_again_at_once() {
     }
     routers.settle();
     assert_eq!([10, 18].map(|node| copies(&routers, node)), [2, 0]);
-    // The ninth may be a relay, so gossip reaches it.
-    routers.broadcast(1, &proposal());
-    assert_eq!(routers.gossiped, [(1, proposal())]);
+    // The ninth may be the only relay, so it gets its turn while the height is stuck.
+    for _ in 0..8 {
+        routers.wait(STUCK_PAUSE_MAX);
+        routers.ask(18, 1, &greedy);
+    }
+    assert!(copies(&routers, 18) > 0);
+    assert_eq!(routers.gossiped, []);
 }
 
 #[test]
@@ -402,62 +406,27 @@ fn gossip_of_a_peer_that_is_not_listed_yet_is_forwarded() {
 }
 
 #[test]
-fn a_crowd_of_older_peers_gets_gossip_only_while_it_may_lead_to_a_validator() {
-    let mut routers = Routers::new(&[(1, 2), (1, 3), (2, 3), (2, 4), (3, 4)]);
-    let is_gossiping = |routers: &Routers| {
-        let router = &routers.routers[&1];
-        (router.gossips(), router.has_peer_without(&key(2).address()))
-    };
-    (10..19).for_each(|stranger| routers.add_link(1, stranger, None));
-    assert_eq!(is_gossiping(&routers), (true, true), "node 4 is missing");
-    routers.connect(1, 4);
-    assert_eq!(is_gossiping(&routers), (false, false));
+fn a_crowd_of_older_peers_changes_nothing_for_the_validators() {
+    let mut routers = Routers::all_validators();
+    (10..40).for_each(|stranger| routers.add_link(1, stranger, None));
+    routers.wait(STUCK_PAUSE_MAX);
     routers.broadcast(1, &proposal());
-    assert_eq!(routers.gossiped, []);
-    assert_eq!(routers.arrived.len(), 3);
+    assert_eq!(routers.receivers(&proposal()), [2, 3, 4]);
+    assert_eq!(routers.routers[&1].gossip_peers.len(), 2);
 
-    let links = routers.links[&1].clone();
-    let needs_gossip = |change: &dyn Fn(&mut Vec<PeerLink>)| {
-        let mut router = Router::new(&public(1));
-        let mut links = links.clone();
-        change(&mut links);
-        router.begin(Height(0), &sets());
-        router.set_links(links, Duration::ZERO);
-        router.gossips()
-    };
-    assert!(!needs_gossip(&|_| {}));
-    assert!(needs_gossip(&|l| l.retain(|l| l.key != public(10))), "few");
-    assert!(needs_gossip(&|l| l[0].stream = None), "an older validator");
-    let configured = PeerLink {
-        key: public(30),
-        is_configured: true,
-        is_flooding: false,
-        stream: None,
-        needs: None,
-        protocol: Some(crate::HEARTBEAT_VERSION),
-        receives_gossip: true,
-    };
-    assert!(needs_gossip(&|l| l.push(configured.clone())));
+    routers.act(1, |router, _| router.set_saturated(true));
+    routers.wait(STUCK_PAUSE_MAX);
+    assert_eq!(routers.routers[&1].gossip_peers, []);
 }
 
 #[test]
-fn a_flooding_stranger_gets_gossip_only_while_it_may_lead_to_a_validator() {
-    let mut routers = Routers::new(&[(1, 2), (1, 3), (1, 4)]);
-    routers.add_link(1, 10, None);
-    let gossips = |flooding: u8, missing: u8| {
-        let mut router = Router::new(&public(1));
-        let mut links = routers.links[&1].clone();
-        links.retain(|link| link.key != public(missing));
-        for link in &mut links {
-            link.is_flooding = link.key == public(flooding);
-        }
-        router.begin(Height(0), &sets());
-        router.set_links(links, Duration::ZERO);
-        router.gossips()
-    };
-    assert!(gossips(0, 0));
-    assert!(!gossips(10, 0));
-    assert!(gossips(10, 4));
+fn sentries_ask_only_the_sentry_of_each_validator() {
+    let mut routers = Routers::new(&[(1, 5), (2, 6), (3, 7), (4, 8)]);
+    for (a, b) in [(5, 6), (5, 7), (5, 8), (6, 7), (6, 8), (7, 8)] {
+        routers.connect(a, b);
+    }
+    routers.broadcast(1, &vote(1, None));
+    assert_eq!(routers.receivers(&vote(1, None)), [2, 3, 4, 5, 6, 7, 8]);
 }
 
 #[test]

@@ -8,7 +8,6 @@ fn connected(protocol: u32) -> StatusExchange {
     let link = |number| PeerLink {
         key: PublicKey([number; 32]),
         is_configured: false,
-        is_flooding: false,
         stream: Some(1),
         needs: None,
         protocol: Some(protocol),

@@ -1,6 +1,10 @@
 //! Accepts transactions from this node's clients, from other nodes, and from before a restart.
 
-use crate::{Answers, Replica, io::Effect, mempool::Source};
+use crate::{
+    Answers, Replica,
+    io::{Effect, Forwarding, NetworkCommand, Now},
+    mempool::Source,
+};
 use ledger::{transaction::VerifiedTransaction, units::Height};
 
 /// The transactions whose senders are read from the state together.
@@ -53,6 +57,46 @@ impl Replica {
             let _ = replica.mempool.add(transaction, source, &replica.state);
         });
         self.report_mempool();
+    }
+
+    /// Only what the mempool accepts goes further, so a follower cannot make others carry garbage.
+    pub(crate) fn add_follower_transactions(
+        &mut self,
+        transactions: Vec<VerifiedTransaction>,
+        epoch: Height,
+        forwarding: Forwarding,
+        now: Now,
+    ) {
+        let source = match forwarding {
+            Forwarding::Adopt => Source::Adopted { epoch },
+            Forwarding::Keep | Forwarding::PassOn(_) => Source::Gossip {
+                epoch,
+                from_validator: false,
+            },
+        };
+        let mut new = Vec::new();
+        self.in_groups(transactions, |replica, transaction| {
+            let added = replica
+                .mempool
+                .add(transaction.clone(), source, &replica.state);
+            if added == Ok(true) {
+                new.push(transaction);
+            }
+        });
+        self.report_mempool();
+        match forwarding {
+            Forwarding::PassOn(peer) if !new.is_empty() => self.send(NetworkCommand::PassOn {
+                peer,
+                transactions: new,
+                epoch,
+            }),
+            Forwarding::Adopt => {
+                new.retain(|transaction| transaction.report().is_some());
+                self.queue_pages(new);
+                self.release_transactions(now);
+            }
+            Forwarding::Keep | Forwarding::PassOn(_) => {}
+        }
     }
 
     /// Calls `add` with each transaction, when its sender's account can be read quickly.

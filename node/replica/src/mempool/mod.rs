@@ -108,7 +108,7 @@ pub struct Mempool {
     by_expiry: BTreeSet<(Height, u64)>,
     /// Transactions after a gap, by arrival.
     ahead: BTreeSet<u64>,
-    /// Transactions of this node's own clients, by arrival.
+    /// The transactions that this node sends, by arrival: those of its clients, and adopted ones.
     own: BTreeSet<u64>,
     backlog: Backlog,
     reports: Reports,
@@ -122,6 +122,8 @@ pub struct Mempool {
     /// The value of `arrivals` at the last two blocks, the older one first.
     arrivals_at_blocks: [u64; 2],
     evictions: u64,
+    /// How often a validator has sent a transaction back that this node had sent.
+    echoes: u64,
     bytes: u64,
     /// The parameters and fees that all transactions were last checked against.
     parameters: Option<(Parameters, Fees)>,
@@ -145,9 +147,10 @@ impl Mempool {
         self.by_id.len()
     }
 
-    /// How many transactions were accepted so far, without those that were evicted for others.
+    /// How many transactions were accepted so far, without those that were evicted for others. A
+    /// follower's transactions count again when they return in a validator's feed.
     pub const fn accepted_total(&self) -> u64 {
-        (self.arrivals + self.reports.accepted_total()).saturating_sub(self.evictions)
+        (self.arrivals + self.echoes + self.reports.accepted_total()).saturating_sub(self.evictions)
     }
 
     /// Whether no transaction is ready for a block.
@@ -194,7 +197,7 @@ impl Mempool {
             (Ok(_), _)
             | (
                 Err(Refusal::Inadmissible(Inadmissible::StaleNonce { .. })),
-                Source::Gossip { .. },
+                Source::Gossip { .. } | Source::Adopted { .. },
             ) => {}
             (Err(why), _) => {
                 let was_accepted = source != Source::Client && offered.uses_nonce();
@@ -247,7 +250,7 @@ impl Mempool {
         }
         let ahead_max = match source {
             Source::Client => 0,
-            Source::Gossip { .. } | Source::Restored { .. } => self.limits.per_sender_max as u64,
+            _ => self.limits.per_sender_max as u64,
         };
         if nonce.0.saturating_sub(next.0) > ahead_max {
             let found = nonce;
@@ -356,6 +359,8 @@ impl Mempool {
             arrival,
             epoch,
             from_validator,
+            is_of_client: source.is_client(),
+            has_returned: false,
             announcement: None,
         };
         if source.is_own() {

@@ -29,7 +29,10 @@ pub(super) struct PendingTransaction {
     pub(super) epoch: Height,
     /// Whether it came from another validator, which reports it.
     pub(super) from_validator: bool,
-    /// `None` unless it is of this node's clients, and no longer held.
+    pub(super) is_of_client: bool,
+    /// Whether this node has sent it, and a validator has sent it back.
+    pub(super) has_returned: bool,
+    /// `None` unless this node sends it, and no longer holds it.
     pub(super) announcement: Option<Announcement>,
 }
 

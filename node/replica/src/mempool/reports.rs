@@ -150,7 +150,7 @@ impl Mempool {
             .flat_map(|queue| queue.pending.values());
         for pending in pending.filter(|pending| pending.epoch < height) {
             let id = pending.transaction.id();
-            if self.own.contains(&pending.arrival) {
+            if pending.is_of_client {
                 report.from_clients.push(id);
             } else if pending.from_validator {
                 report.from_validators.push(TxIdPrefix::from(&id));

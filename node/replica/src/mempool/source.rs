@@ -2,7 +2,7 @@
 
 use super::Mempool;
 use ledger::{
-    hash::Address,
+    hash::{Address, TxId},
     units::{Height, Nonce},
 };
 
@@ -13,6 +13,8 @@ pub enum Source {
     Client,
     /// A client of this node, before a restart. Earlier transactions of the account may have gone through other nodes.
     Restored { epoch: Height },
+    /// A follower that relies on this node to send the transaction on.
+    Adopted { epoch: Height },
     /// Another node.
     Gossip {
         /// The last snapshot height that the node had committed when it accepted the transaction.
@@ -22,8 +24,13 @@ pub enum Source {
 }
 
 impl Source {
-    pub(super) const fn is_own(self) -> bool {
+    pub(super) const fn is_client(self) -> bool {
         matches!(self, Self::Client | Self::Restored { .. })
+    }
+
+    /// Whether this node sends and announces the transaction.
+    pub(super) const fn is_own(self) -> bool {
+        !matches!(self, Self::Gossip { .. })
     }
 }
 
@@ -32,7 +39,7 @@ impl Mempool {
     pub(super) const fn origin(&self, source: Source) -> (Height, bool) {
         match source {
             Source::Client => (self.epoch, false),
-            Source::Restored { epoch } => (epoch, false),
+            Source::Restored { epoch } | Source::Adopted { epoch } => (epoch, false),
             Source::Gossip {
                 epoch,
                 from_validator,
@@ -50,6 +57,11 @@ impl Mempool {
         pending.epoch = pending.epoch.min(epoch);
         self.listed_in_full += u64::from(pending.from_validator && !from_validator);
         pending.from_validator &= from_validator;
+        pending.is_of_client |= source.is_client();
+        if from_validator && self.own.contains(&pending.arrival) && !pending.has_returned {
+            pending.has_returned = true;
+            self.echoes += 1;
+        }
         // Another node has gossiped it, so it need not be held.
         let is_also_gossiped = if source.is_own() {
             self.own.insert(pending.arrival)
@@ -57,6 +69,17 @@ impl Mempool {
             self.own.contains(&pending.arrival)
         };
         if is_also_gossiped {
+            self.backlog.mark_sent(pending);
+        }
+    }
+
+    /// Announces a pending transaction from now on, like one of this node's clients.
+    pub(crate) fn adopt_announced(&mut self, id: &TxId) {
+        let pending = self.by_id.get(id).and_then(|transaction| {
+            let queue = self.senders.get_mut(&transaction.sender())?;
+            queue.pending.get_mut(&transaction.nonce)
+        });
+        if let Some(pending) = pending.filter(|pending| self.own.insert(pending.arrival)) {
             self.backlog.mark_sent(pending);
         }
     }

@@ -3,6 +3,7 @@
 
 mod certificates;
 mod fetching;
+mod followers;
 mod heads;
 mod late;
 mod pause;

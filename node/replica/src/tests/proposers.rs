@@ -190,7 +190,6 @@ fn a_proposer_cannot_make_others_write_invalid_blocks_to_disk() {
         let gossiped = Input::GossipedTransactions {
             transactions: transactions.clone(),
             epoch: Height::GENESIS,
-            from_validator: true,
         };
         node.step(gossiped, NOW);
         assert_eq!(node.replica.mempool().count(), 12);

@@ -148,7 +148,8 @@ impl ChainView {
     }
 
     pub fn drop_in_background(&self, state: State) {
-        self.state_dropper.drop_in_background((vec![state], None));
+        self.state_dropper
+            .drop_in_background((vec![state], Vec::new()));
     }
 
     pub fn tip(&self) -> Arc<Tip> {

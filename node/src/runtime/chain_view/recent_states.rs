@@ -26,10 +26,13 @@ const STATES_BYTES_MIN: u64 = 32 << 20;
 /// accounts, all 64 would take five times the memory of the state.
 const STATES_BYTES_MAX: u64 = 256 << 20;
 /// Blocks whose transactions are kept for peers that still need them to complete a proposal.
-const BLOCKS_MAX: usize = 16;
+const BLOCKS_MIN: usize = 16;
+/// Small blocks are kept longer. They come fast, and a follower may ask a few seconds later.
+const BLOCKS_MAX: usize = 256;
+const SMALL_BLOCKS_BYTES_MAX: u64 = 4 << 20;
 
-/// States and a block that are no longer kept. The caller drops them without holding the lock.
-pub type OldStates = (Vec<State>, Option<Arc<Block>>);
+/// States and blocks that are no longer kept. The caller drops them without holding the lock.
+pub type OldStates = (Vec<State>, Vec<Arc<Block>>);
 
 pub struct RecentStates {
     states: VecDeque<State>,
@@ -38,7 +41,8 @@ pub struct RecentStates {
     pub snapshot_header: Option<CertifiedHeader>,
     /// When a block last became final here, or the node was started.
     pub committed_at: Instant,
-    blocks: VecDeque<Arc<Block>>,
+    /// Each with the bytes of its transactions.
+    blocks: VecDeque<(Arc<Block>, u64)>,
     /// The roots of the states that are kept, and of the one this node started from.
     roots: BTreeMap<Height, StateRoot>,
     disputed: Option<Disputed>,
@@ -74,14 +78,28 @@ impl RecentStates {
         self.tip = Arc::new(tip);
         self.committed_at = now;
         let mut old_states = self.push_state(executed.state.clone(), now);
-        self.blocks.push_back(Arc::clone(block));
-        let old_block = (self.blocks.len() > BLOCKS_MAX)
-            .then(|| self.blocks.pop_front())
-            .flatten();
+        let old_blocks = self.push_block(block);
         let height = executed.state.height();
         let settled = self.disputed.take_if(|d| d.is_over(height));
         old_states.extend(settled.map(Disputed::into_state));
-        (old_states, old_block)
+        (old_states, old_blocks)
+    }
+
+    fn push_block(&mut self, block: &Arc<Block>) -> Vec<Arc<Block>> {
+        let bytes = block
+            .transactions
+            .iter()
+            .map(|one| one.encoded_bytes())
+            .sum();
+        self.blocks.push_back((Arc::clone(block), bytes));
+        let mut total = 0;
+        let small = self.blocks.iter().rev().take_while(|(_, bytes)| {
+            total += bytes;
+            total <= SMALL_BLOCKS_BYTES_MAX
+        });
+        let kept = small.count().clamp(BLOCKS_MIN, BLOCKS_MAX);
+        let old = self.blocks.drain(..self.blocks.len().saturating_sub(kept));
+        old.map(|(block, _)| block).collect()
     }
 
     fn push_state(&mut self, state: State, now: Instant) -> Vec<State> {
@@ -156,7 +174,11 @@ impl RecentStates {
 
     /// The last blocks, newest first.
     pub fn last_blocks(&self) -> Vec<Arc<Block>> {
-        self.blocks.iter().rev().cloned().collect()
+        self.blocks
+            .iter()
+            .rev()
+            .map(|(block, _)| Arc::clone(block))
+            .collect()
     }
 
     /// Keeps the state of a height for a client that has read a page of it and will ask for more.

@@ -4,6 +4,7 @@ use super::budget::Budget;
 use crate::runtime::{chain_view::ChainView, lock};
 use p2p::{Network, Peer, Request};
 use std::{
+    collections::HashMap,
     hash::Hash,
     net::IpAddr,
     sync::{Arc, Mutex},
@@ -19,6 +20,9 @@ const VALIDATORS_CPU_PER_SECOND: Duration = Duration::from_millis(500);
 const NON_VALIDATORS_CPU_PER_SECOND: Duration = Duration::from_millis(250);
 /// A request that would wait longer than this is refused. Its sender asks another peer.
 const WAIT_MAX: Duration = Duration::from_secs(2);
+/// How long a peer counts as joining after its last request for a chunk, and how many do at once.
+const JOINING_FOR: Duration = Duration::from_secs(30);
+const JOINING_MAX: usize = 4;
 
 /// Requests that share a budget. `P` is who pays for a request.
 struct Class<P> {
@@ -36,16 +40,21 @@ impl<P: Copy + Eq + Hash> Class<P> {
 }
 
 /// The permission to answer one request. Only [`RequestLimiter::wait`] creates it.
-pub struct RequestPermit(
-    #[expect(dead_code, reason = "dropping it makes room for the next request")]
-    OwnedSemaphorePermit,
-);
+pub struct RequestPermit {
+    /// Dropping it makes room for the next request.
+    _slot: OwnedSemaphorePermit,
+    /// Whether the peer has just fetched a snapshot. It gets the blocks after it at full speed, or
+    /// it might never catch up with a loaded chain.
+    pub is_for_joining: bool,
+}
 
 /// Gives each request its turn.
 pub struct RequestLimiter {
     validators: Class<Peer>,
     /// By address: anybody can create any number of keys.
     others: Class<IpAddr>,
+    /// When each peer has last asked for a chunk.
+    joining: Mutex<HashMap<Peer, Instant>>,
 }
 
 /// The cost of an answer, measured with blocks and chunks of usual size.
@@ -73,6 +82,7 @@ impl RequestLimiter {
         Self {
             validators: Class::new(VALIDATORS_CPU_PER_SECOND),
             others: Class::new(NON_VALIDATORS_CPU_PER_SECOND),
+            joining: Mutex::default(),
         }
     }
 
@@ -89,7 +99,20 @@ impl RequestLimiter {
             true => self.validators.wait(peer, cost).await,
             false => self.others.wait(network.address_of(peer), cost).await,
         };
-        permit.map(RequestPermit)
+        Some(RequestPermit {
+            _slot: permit?,
+            is_for_joining: self.is_joining(peer, request),
+        })
+    }
+
+    fn is_joining(&self, peer: Peer, request: &Request) -> bool {
+        let mut joining = lock(&self.joining);
+        joining.retain(|_, at| at.elapsed() < JOINING_FOR);
+        let has_room = joining.len() < JOINING_MAX || joining.contains_key(&peer);
+        if has_room && matches!(request, Request::Chunk { .. }) {
+            joining.insert(peer, Instant::now());
+        }
+        joining.contains_key(&peer)
     }
 }
 

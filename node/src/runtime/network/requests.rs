@@ -32,8 +32,21 @@ pub async fn answer(
     peer: Peer,
     request: Request,
     reply: Reply,
-    _permit: RequestPermit,
+    permit: RequestPermit,
 ) {
+    let key = services.network.key_of(peer);
+    let is_limited = !permit.is_for_joining
+        && matches!(request, Request::Blocks { .. } | Request::Bodies { .. });
+    let mut bytes_wanted = reply.bytes_wanted().unwrap_or(usize::MAX);
+    if is_limited {
+        let left = services
+            .driver
+            .read(|core, now| core.answer_bytes_max(&key, now));
+        if left == 0 {
+            return;
+        }
+        bytes_wanted = bytes_wanted.min(usize::try_from(left).unwrap_or(usize::MAX));
+    }
     let waiting = match &request {
         Request::Clock => return reply.send(Response::Clock(clock::now().unix)),
         Request::Absence => {
@@ -49,7 +62,7 @@ pub async fn answer(
             return reply.send(Response::Proposal(found));
         }
         Request::Bodies { ids } => {
-            let urgent = services.chain.is_validator(&services.network.key_of(peer));
+            let urgent = services.chain.is_validator(&key);
             services.replica.transactions(ids.clone(), urgent).await
         }
         _ => Vec::new(),
@@ -57,8 +70,15 @@ pub async fn answer(
     let services = Arc::clone(services);
     // The answer is sent on the blocking thread too, since encoding megabytes takes time.
     let send = move || {
-        let response = read(&services, peer, request, waiting, reply.bytes_wanted());
-        response.map(|response| reply.send(response))
+        let response = read(&services, peer, request, waiting, bytes_wanted)?;
+        if is_limited && let Response::Blocks(parts) | Response::Bodies(parts) = &response {
+            let bytes = parts.iter().map(|part| part.0.len() as u64).sum();
+            services
+                .driver
+                .read(|core, _| core.record_answer(&key, bytes));
+        }
+        reply.send(response);
+        Some(())
     };
     let _ = tasks::spawn_blocking(send).await;
 }
@@ -69,7 +89,7 @@ fn read(
     peer: Peer,
     request: Request,
     waiting: Vec<VerifiedTransaction>,
-    bytes_wanted: Option<usize>,
+    bytes_wanted: usize,
 ) -> Option<Response> {
     let chain = &services.chain;
     let snapshots = &services.snapshots;
@@ -189,7 +209,7 @@ fn blocks(
     chain: &ChainView,
     from: Height,
     max: u32,
-    bytes_wanted: Option<usize>,
+    bytes_wanted: usize,
 ) -> Result<Response, StoreError> {
     let earliest = chain.pin().earliest_block();
     if from < earliest {
@@ -204,7 +224,7 @@ fn blocks(
         };
         bytes += payload.len();
         payloads.push(payload.into());
-        if bytes >= bytes_wanted.unwrap_or(usize::MAX).min(BLOCKS_BYTES_MAX) {
+        if bytes >= bytes_wanted.min(BLOCKS_BYTES_MAX) {
             break;
         }
     }

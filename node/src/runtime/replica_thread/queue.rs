@@ -37,7 +37,10 @@ fn is_consensus(request: &ReplicaRequest) -> bool {
     match request {
         ReplicaRequest::Gossip { input, .. } | ReplicaRequest::Input(input) => !matches!(
             input,
-            Input::GossipedTransactions { .. } | Input::Announced { .. } | Input::Wanted { .. }
+            Input::GossipedTransactions { .. }
+                | Input::FollowerTransactions { .. }
+                | Input::Announced { .. }
+                | Input::Wanted { .. }
         ),
         ReplicaRequest::Bodies { urgent, .. } => *urgent,
         ReplicaRequest::Submit { .. } | ReplicaRequest::NextNonce { .. } => false,
@@ -159,7 +162,6 @@ mod tests {
         ReplicaRequest::Input(Input::GossipedTransactions {
             transactions: vec![],
             epoch: Height::GENESIS,
-            from_validator: true,
         })
     }
 

@@ -73,7 +73,6 @@ fn transactions(validator: &Validator, data: &[u8]) -> Option<Input> {
     Some(Input::GossipedTransactions {
         transactions: verified.flatten().collect(),
         epoch,
-        from_validator: true,
     })
 }
 

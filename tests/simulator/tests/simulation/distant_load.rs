@@ -7,6 +7,7 @@ use simulator::{Load, LoadReport, Origin, Outage, Simulation, World, client};
 /// A thousand transactions are pending when the picture is taken.
 const LOAD: Load = Load {
     senders: 4,
+    first_node: 0,
     transactions: 1_500,
     in_flight: 250,
     extra_bytes: 0,

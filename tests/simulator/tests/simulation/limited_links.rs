@@ -5,16 +5,11 @@
 use simulator::{Bandwidth, Load, LoadReport, Origin, Simulation, World, client};
 
 const MBIT: u64 = 1_000_000;
-/// Transfers through four nodes, of which each keeps some seconds of a 2 Mbit/s link pending.
-const TRANSFERS: Load = Load {
-    senders: 4,
-    transactions: 2_500,
-    in_flight: 1_000,
-    extra_bytes: 0,
-};
+const TRANSFERS: Load = Load::TRANSFERS;
 /// 5 MB through one node, all at once.
 const IMPORT: Load = Load {
     senders: 1,
+    first_node: 0,
     transactions: 250,
     in_flight: 250,
     extra_bytes: 20_000,
@@ -87,6 +82,7 @@ fn large_transactions_cross_the_link_between_two_sites() {
 fn a_slow_validator_does_not_hold_up_the_fast_ones() {
     let load = Load {
         senders: 3,
+        first_node: 0,
         transactions: 150,
         in_flight: 10,
         extra_bytes: 20_000,
@@ -121,6 +117,7 @@ fn ten_validators_share_their_links() {
     };
     let load = Load {
         senders: 10,
+        first_node: 0,
         transactions: 100,
         in_flight: 100,
         extra_bytes: 5_000,

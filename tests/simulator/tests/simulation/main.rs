@@ -2,6 +2,7 @@
 //! failure names its seed, which replays it.
 
 mod distant_load;
+mod followers;
 mod limited_links;
 mod scale;
 mod slow_nodes;

@@ -1,4 +1,4 @@
-//! Checks gossiped transactions: verifies each envelope, forwards it if it is valid, and passes it to the replica.
+//! Checks gossiped transactions: verifies each envelope, and passes it to the network core and the replica.
 //!
 //! Valid envelopes cost their sender nothing, so this module decides which ones are worth checking before it verifies any signature:
 //!
@@ -14,7 +14,7 @@
 
 use super::{budget::Budget, gossip_context::GossipContext};
 use crate::{
-    replica::Input,
+    replica::{Forwarding, Input},
     runtime::{
         lock,
         monitoring::instruments::DropReason,
@@ -30,6 +30,7 @@ use ledger::{
     units::Height,
     untrusted::Untrusted,
 };
+use node_network::{NetworkCore, NetworkInput};
 use p2p::{Gossip, Verdict};
 use std::{
     collections::HashSet,
@@ -126,9 +127,10 @@ impl EnvelopeFilter {
     }
 
     /// The mempool has taken `accepted` transactions of an envelope that the address has paid for.
-    fn settle_other(&self, from: IpAddr, accepted: usize, now: Instant) {
+    fn settle_other(&self, from: IpAddr, accepted: usize, bytes: usize, now: Instant) {
         if accepted == 0 {
-            lock(&self.others).charge(from, USELESS_SURCHARGE, now);
+            let surcharge = USELESS_SURCHARGE + 8 * contents_cost(0, bytes);
+            lock(&self.others).charge(from, surcharge, now);
         }
     }
 
@@ -178,6 +180,8 @@ fn is_admissible(transaction: &Transaction, state: &State) -> bool {
 /// An envelope that its origin has signed, while its transactions are verified.
 struct OpenedEnvelope {
     gossip: Gossip,
+    id: EnvelopeId,
+    /// The validator that the envelope's node stands for, or else that node.
     origin: PublicKey,
     epoch: Height,
     from_validator: bool,
@@ -225,16 +229,8 @@ fn open(
         return None;
     };
     let claimed = envelope.claim();
-    if gossip.id.is_direct() {
-        // Relays use gossipsub, which recognises the copies that several of them send.
-        if claimed.id.origin != gossip.from.public_key() {
-            dropped(DropReason::Malformed);
-            return None;
-        }
-    } else if context
-        .driver
-        .read(|core, _| core.is_copy_of_direct(&claimed.signature))
-    {
+    let is_copy = |core: &mut NetworkCore, _| core.is_copy_of_direct(&claimed.signature);
+    if !gossip.id.is_direct() && context.driver.read(is_copy) {
         context
             .network
             .verdict(gossip.id, gossip.from, Verdict::Keep);
@@ -245,8 +241,18 @@ fn open(
     let from_validator = state.next_validators().get(&origin.address()).is_some();
     let contents_cost = contents_cost(claimed.transactions.len(), gossip.data.len());
     let forwarder = (!from_validator).then(|| context.network.address_of(gossip.from));
-    let admitted = filter.admit(claimed, contents_cost, forwarder, &state);
-    admitted.map_err(dropped).ok()?;
+    if let Err(reason) = filter.admit(claimed, contents_cost, forwarder, &state) {
+        let from = context.network.key_of(gossip.from);
+        if context
+            .driver
+            .read(|core, _| core.is_source(&from, &origin))
+        {
+            skip_requested(context, &gossip, envelope, reason);
+        } else {
+            dropped(reason);
+        }
+        return None;
+    }
     let envelope = envelope.verify_origin(&context.id.chain_id);
     let envelope = envelope.map_err(|_| dropped(DropReason::Forged)).ok()?;
     if gossip.id.is_direct() {
@@ -255,8 +261,11 @@ fn open(
             .read(|core, _| core.remember_direct(envelope.signature));
     }
     let filter = Arc::clone(filter);
+    let bytes = gossip.data.len();
     let settle: ReportAccepted = match forwarder {
-        Some(from) => Box::new(move |accepted| filter.settle_other(from, accepted, Instant::now())),
+        Some(from) => {
+            Box::new(move |accepted| filter.settle_other(from, accepted, bytes, Instant::now()))
+        }
         None => {
             filter.remember(envelope.signature);
             let charged = ValidatorEnvelope {
@@ -270,6 +279,7 @@ fn open(
     };
     let opened = OpenedEnvelope {
         gossip,
+        id: envelope.id,
         origin,
         epoch: envelope.epoch,
         from_validator,
@@ -277,6 +287,31 @@ fn open(
     };
     let transactions = envelope.transactions.into_iter().map(Untrusted::new);
     Some((opened, transactions.collect()))
+}
+
+/// Drops an envelope that this node has subscribed to. Its sender is not at fault, and has not fallen behind.
+fn skip_requested(
+    context: &GossipContext<'_>,
+    gossip: &Gossip,
+    envelope: Untrusted<Envelope>,
+    reason: DropReason,
+) {
+    let id = envelope.claim().id;
+    let is_first_hand = id.origin == gossip.from.public_key();
+    if !is_first_hand && envelope.verify_origin(&context.id.chain_id).is_err() {
+        return context.drop_gossip(gossip, DropReason::Forged);
+    }
+    context.instruments.count_dropped(reason);
+    context
+        .network
+        .verdict(gossip.id, gossip.from, Verdict::Keep);
+    context.driver.step(NetworkInput::Envelope {
+        from: context.network.key_of(gossip.from),
+        origin: context.network.validator_of(&id.origin),
+        id,
+        bytes: None,
+        by_gossip: !gossip.id.is_direct(),
+    });
 }
 
 fn pass_on(
@@ -287,6 +322,7 @@ fn pass_on(
 ) {
     let OpenedEnvelope {
         gossip,
+        id,
         origin,
         epoch,
         from_validator,
@@ -304,22 +340,34 @@ fn pass_on(
         return;
     };
     let from = context.network.key_of(gossip.from);
-    let is_forwarded = !is_far_behind
+    let by_gossip = !gossip.id.is_direct();
+    let is_forwarded = by_gossip
+        && from_validator
+        && !is_far_behind
         && context
             .driver
-            .read(|core, _| core.forwards(&from, &origin, gossip.id.is_direct()));
-    if is_forwarded && gossip.id.is_direct() {
-        context.driver.publish(gossip.data.clone());
-    }
+            .read(|core, _| core.forwards_envelope(&from, &origin));
     verdict(if is_forwarded {
         Verdict::Accept
     } else {
         Verdict::Keep
     });
-    let input = Input::GossipedTransactions {
-        transactions,
-        epoch,
-        from_validator,
+    let input = if from_validator {
+        Input::GossipedTransactions {
+            transactions,
+            epoch,
+        }
+    } else {
+        let forwarding = if is_far_behind {
+            Forwarding::Keep
+        } else {
+            context.driver.read(|core, _| core.forwarding(&from, &id))
+        };
+        Input::FollowerTransactions {
+            transactions,
+            epoch,
+            forwarding,
+        }
     };
     let request = ReplicaRequest::Gossip {
         input,
@@ -328,6 +376,16 @@ fn pass_on(
     };
     if !context.replica.send(request) {
         context.instruments.count_dropped(DropReason::QueueFull);
+    }
+    // Last, because this may release a block that waits for these transactions.
+    if from_validator {
+        context.driver.step(NetworkInput::Envelope {
+            from,
+            origin,
+            id,
+            bytes: (!is_far_behind).then_some(gossip.data),
+            by_gossip,
+        });
     }
 }
 

@@ -105,7 +105,7 @@ fn useless_envelopes_of_strangers_are_checked_far_less_often_than_useful_ones() 
         let (filter, start) = (EnvelopeFilter::new(), Instant::now());
         let times = (0..20_000).map(|step| start + Duration::from_micros(500) * step);
         let admitted = times.filter(|now| filter.admits_other(address(1), ENVELOPE_COST, *now));
-        let settled = admitted.inspect(|now| filter.settle_other(address(1), accepted, *now));
+        let settled = admitted.inspect(|now| filter.settle_other(address(1), accepted, 0, *now));
         settled.count()
     };
     assert!(checked(0) * 8 < checked(1));

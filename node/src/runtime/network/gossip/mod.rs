@@ -163,7 +163,7 @@ fn check_attestation(context: &GossipContext<'_>, alarms: &Alarms, gossip: &Goss
     let from = context.network.key_of(gossip.from);
     let verdict = if context
         .driver
-        .read(|core, _| core.forwards(&from, &node, false))
+        .read(|core, _| core.forwards_attestation(&from, &node))
     {
         Verdict::Accept
     } else {

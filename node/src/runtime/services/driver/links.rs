@@ -15,10 +15,10 @@ use std::{
 
 /// Own gossiped messages that are remembered. When there are more, all are forgotten.
 const GOSSIPED_MAX: usize = 4096;
-/// Proposals whose encodings are kept. Each may have 2 MiB.
+/// Proposals and decided blocks whose encodings are kept. Each may have 2 MiB.
 const ENCODED_MAX: usize = 4;
 
-/// The messages and the bytes of each kind that were sent on direct streams.
+/// The messages and the bytes of each kind that the core has sent.
 #[derive(Clone, Debug, Default)]
 pub struct SentCounts(pub BTreeMap<&'static str, (u64, u64)>);
 
@@ -80,7 +80,6 @@ impl PeerStreams {
             let described = PeerLink {
                 key,
                 is_configured: link.is_configured,
-                is_flooding: link.is_flooding,
                 stream: link.direct.as_ref().map(|direct| direct.serial),
                 needs: self.needs_of(&key, &link),
                 protocol: link.protocol,
@@ -131,12 +130,12 @@ impl PeerStreams {
                 Ok(())
             }
             Route::Greeting(peer, needs) => {
-                let bytes = codec::encode(&needs);
+                let bytes = needs.encode();
                 self.sent.add("greeting", 1, bytes.len());
                 self.stream(&peer)
                     .map_or(Ok(()), |stream| self.network.set_greeting(stream, &bytes))
             }
-            Route::Gossip { packet, is_own } => self.gossip(&packet, is_own),
+            Route::Gossip { to, packet, is_own } => self.gossip(&to, &packet, is_own),
         };
         if let Err(error) = sent {
             tracing::warn!(%error, "cannot send a consensus message");
@@ -145,9 +144,7 @@ impl PeerStreams {
 
     pub fn transmit(&mut self, peer: PublicKey, transmission: Transmission) {
         let bulk = match transmission {
-            Transmission::Notice(notice) => {
-                return self.queue(&[peer], &Arc::new(Packet::Notice(notice)));
-            }
+            Transmission::Packet(packet) => return self.queue(&[peer], &packet),
             Transmission::Probe(number) => Bulk::Probe(number),
             Transmission::Piece {
                 number,
@@ -197,7 +194,10 @@ impl PeerStreams {
             return Arc::clone(bytes);
         }
         let bytes: Arc<[u8]> = codec::encode(&**packet).into();
-        if matches!(**packet, Packet::Message(Message::Proposal(..))) {
+        if matches!(
+            **packet,
+            Packet::Message(Message::Proposal(..)) | Packet::Decided(_)
+        ) {
             self.proposals.truncate(ENCODED_MAX - 1);
             self.proposals
                 .push_front((Arc::clone(packet), Arc::clone(&bytes)));
@@ -205,15 +205,29 @@ impl PeerStreams {
         bytes
     }
 
-    pub fn publish(&self, envelope: Vec<u8>) {
-        if let Err(error) = self.network.publish(Channel::Transactions, envelope) {
+    fn peers_of(&self, keys: &[PublicKey]) -> Vec<Peer> {
+        keys.iter().filter_map(|key| self.peer(key)).collect()
+    }
+
+    pub fn publish(&mut self, to: &[PublicKey], envelope: Vec<u8>) {
+        self.sent.add("gossipsub", to.len(), envelope.len());
+        let to = self.peers_of(to);
+        if let Err(error) = self
+            .network
+            .publish_to(to, Channel::Transactions, envelope, false)
+        {
             tracing::warn!(%error, "cannot gossip transactions");
         }
     }
 
     /// The message of another node always gets a new edition. A copy of its first one may wait here,
     /// and is then not forwarded, because the filter has passed this one.
-    fn gossip(&mut self, packet: &Packet, is_own: bool) -> Result<(), PublishError> {
+    fn gossip(
+        &mut self,
+        to: &[PublicKey],
+        packet: &Packet,
+        is_own: bool,
+    ) -> Result<(), PublishError> {
         let Packet::Message(message) = packet else {
             return Ok(());
         };
@@ -221,12 +235,11 @@ impl PeerStreams {
         if self.gossiped.len() >= GOSSIPED_MAX {
             self.gossiped.clear();
         }
-        if is_own && self.gossiped.insert(hash(Domain::Vote, &bytes)) {
-            self.network.publish(Channel::Consensus, bytes).map(drop)
-        } else {
-            self.network
-                .publish_again(Channel::Consensus, bytes)
-                .map(drop)
-        }
+        let is_first = is_own && self.gossiped.insert(hash(Domain::Vote, &bytes));
+        self.sent.add("gossipsub", to.len(), bytes.len());
+        let to = self.peers_of(to);
+        self.network
+            .publish_to(to, Channel::Consensus, bytes, !is_first)
+            .map(drop)
     }
 }

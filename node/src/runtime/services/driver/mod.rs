@@ -36,7 +36,8 @@ use tokio::{
 const _: () = assert!(
     node_network::BODIES_ASKED_MAX == p2p::BODIES_ASKED_MAX
         && node_network::PACING_VERSION == p2p::PACING_VERSION
-        && node_network::HEARTBEAT_VERSION == *p2p::PROTOCOL_VERSIONS.end()
+        && node_network::HEARTBEAT_VERSION == p2p::RELAYING_VERSION
+        && node_network::GREETING_BYTES_MAX == p2p::GREETING_BYTES_MAX
 );
 
 pub struct NetworkDriver {
@@ -134,7 +135,9 @@ impl NetworkDriver {
             NetworkEffect::Transmit(peer, transmission) => {
                 state.streams.transmit(peer, transmission)
             }
-            NetworkEffect::PublishEnvelope(envelope) => state.streams.publish(envelope.to_vec()),
+            NetworkEffect::PublishEnvelope(to, envelope) => {
+                state.streams.publish(&to, envelope.to_vec())
+            }
             NetworkEffect::RequestStatus(key) => {
                 state.due_statuses.extend(state.streams.peer(&key));
                 self.has_due_status.notify_one();
@@ -179,11 +182,6 @@ impl NetworkDriver {
     /// The peers as the core last got them.
     pub fn links(&self) -> Vec<PeerLink> {
         lock(&self.state).streams.links()
-    }
-
-    /// Gives an encoded envelope to gossipsub.
-    pub fn publish(&self, envelope: Vec<u8>) {
-        lock(&self.state).streams.publish(envelope);
     }
 
     /// Returns the first answer of one of the holders. Report with [`Self::judge`] what it is worth.

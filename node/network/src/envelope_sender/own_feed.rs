@@ -1,0 +1,209 @@
+//! Seals this node's own envelopes, and repairs their loss with announcements.
+
+use super::{
+    EnvelopeSender, LinkPriority,
+    log::{FeedLog, LogItem, SealedEnvelope},
+    pace::CREDIT_STEP,
+};
+use crate::{feed::FeedPosition, greeting::Needs};
+use ledger::{
+    codec,
+    envelope::{ENVELOPE_TRANSACTIONS_MAX, Envelope},
+    hash::TxId,
+    keys::PublicKey,
+    transaction::VerifiedTransaction,
+    units::Height,
+};
+use replica::message::{GossipNotice, REPEATED_BYTES_MAX};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+/// An envelope is sealed when its transactions have this many bytes.
+const FILL_BYTES: u64 = 256 << 10;
+/// The minimum time between two envelopes. Transactions that arrive in between share one. A quiet
+/// node sends each at once.
+pub(super) const COLLECT: Duration = Duration::from_millis(3);
+/// The peers that get an announcement although they lead to no validator. They take turns.
+const OTHERS_ANNOUNCED_TO: usize = 4;
+/// While transactions wait for the links, pending ones are rarely lost, and a second copy would add
+/// load. Followers then get only rare and short announcements.
+const BUSY_ANNOUNCEMENT_PAUSE: Duration = Duration::from_secs(10);
+const BUSY_ANNOUNCEMENT_IDS_MAX: usize = 32;
+
+impl EnvelopeSender {
+    /// Adds transactions that the replica has released. It accepted them in `epoch`.
+    pub fn add(&mut self, transactions: Vec<VerifiedTransaction>, epoch: Height, now: Duration) {
+        if epoch != self.collected_epoch {
+            // An envelope has one epoch.
+            self.flush(now);
+            self.collected_epoch = epoch;
+        }
+        for transaction in transactions {
+            let bytes = transaction.encoded_bytes();
+            // The others need not wait until the credit covers a large one.
+            if self.released() + bytes > self.credit && bytes > CREDIT_STEP {
+                self.flush(now);
+            }
+            self.collected_bytes += bytes;
+            self.collected.push(transaction);
+            if self.collected_bytes >= FILL_BYTES
+                || self.collected.len() >= ENVELOPE_TRANSACTIONS_MAX
+            {
+                self.flush(now);
+            }
+        }
+    }
+
+    /// Seals the collected transactions without waiting for more. A proposal may contain them.
+    pub fn flush(&mut self, now: Duration) {
+        if self.collected.is_empty() {
+            return;
+        }
+        let transactions = std::mem::take(&mut self.collected);
+        let (envelope, position) = self.seal(&transactions, self.collected_epoch);
+        self.publish(Arc::clone(&envelope.bytes), |peer| peer.is_unpaced);
+        let length = std::mem::take(&mut self.collected_bytes);
+        let log = self.logs.entry(self.own_feed()).or_default();
+        log.push(LogItem::Envelope(envelope), position, length, None);
+        self.next_seal = now + COLLECT;
+    }
+
+    /// Adds a follower's transactions to this validator's feed. The validators that the follower
+    /// reaches have them already, so they use no credit.
+    pub fn pass_on(
+        &mut self,
+        transactions: &[VerifiedTransaction],
+        epoch: Height,
+        follower: Arc<Needs>,
+    ) {
+        let (envelope, position) = self.seal(transactions, epoch);
+        self.publish(Arc::clone(&envelope.bytes), |peer| {
+            peer.is_unpaced && follower.unreached.contains(&peer.address)
+        });
+        let log = self.logs.entry(self.own_feed()).or_default();
+        log.push(LogItem::Envelope(envelope), position, 0, Some(follower));
+    }
+
+    /// The newest item of this node's own feed, if it is recent.
+    pub fn own_position(&self) -> Option<FeedPosition> {
+        self.logs.get(&self.own_feed())?.newest()
+    }
+
+    /// The bytes of all transactions that the replica has released.
+    pub fn released(&self) -> u64 {
+        self.logs.get(&self.own_feed()).map_or(0, FeedLog::end) + self.collected_bytes
+    }
+
+    fn seal(
+        &mut self,
+        transactions: &[VerifiedTransaction],
+        epoch: Height,
+    ) -> (SealedEnvelope, FeedPosition) {
+        let id = (self.incarnation, self.sequence);
+        self.sequence += 1;
+        let signed = transactions.iter().map(|t| t.signed().clone()).collect();
+        let envelope = Envelope::seal(&self.key, &self.chain, id, epoch, signed);
+        self.outgoing.sealed.push(envelope.signature);
+        let sealed = SealedEnvelope {
+            number: self.next_number(),
+            bytes: codec::encode(&envelope).into(),
+        };
+        (sealed, FeedPosition::of_envelope(&envelope.id))
+    }
+
+    /// Seals the first of some transactions that were sent before, each with its epoch.
+    fn seal_again(
+        &mut self,
+        transactions: Vec<(Height, VerifiedTransaction)>,
+    ) -> Vec<SealedEnvelope> {
+        let mut by_epoch = BTreeMap::<Height, Vec<VerifiedTransaction>>::new();
+        let mut bytes = 0;
+        for (epoch, transaction) in transactions {
+            if bytes >= REPEATED_BYTES_MAX {
+                break;
+            }
+            bytes += transaction.encoded_bytes();
+            by_epoch.entry(epoch).or_default().push(transaction);
+        }
+        let seal = |(epoch, all): (Height, Vec<_>)| self.seal(&all, epoch).0;
+        by_epoch.into_iter().map(seal).collect()
+    }
+
+    /// Tells peers the ids of transactions that were sent a while ago and are still pending.
+    pub fn announce(&mut self, transactions: Vec<(Height, VerifiedTransaction)>, now: Duration) {
+        let ids: Vec<TxId> = transactions.iter().map(|(_, one)| one.id()).collect();
+        let own_feed = self.own_feed();
+        let is_busy = self.is_held_back(now);
+        let may_be_lost = !is_busy || now >= self.doubted_at + BUSY_ANNOUNCEMENT_PAUSE;
+        if may_be_lost {
+            self.doubted_at = now;
+        }
+        let (usual, mut others): (Vec<_>, Vec<_>) = self
+            .links
+            .values_mut()
+            .filter(|link| link.is_ready_for_announcement())
+            .filter(|link| !link.is_behind(&self.logs, own_feed, u64::MAX))
+            .partition(|link| link.priority_of(&own_feed) == Some(LinkPriority::Validator));
+        others.sort_by_key(|link| (link.announced_at, !link.is_validator));
+        others.truncate(OTHERS_ANNOUNCED_TO);
+        for link in usual.into_iter().chain(others) {
+            let is_direct = link.is_validator && link.priority_of(&own_feed).is_some();
+            let count = match (is_busy && !is_direct, may_be_lost) {
+                (false, _) => ids.len(),
+                (true, true) => ids.len().min(BUSY_ANNOUNCEMENT_IDS_MAX),
+                (true, false) => continue,
+            };
+            link.may_ask = true;
+            link.announced_at = now;
+            link.notify(
+                GossipNotice::Have(ids[..count].to_vec()),
+                &mut self.outgoing.direct,
+            );
+        }
+        if self.gossipsub.iter().any(|peer| peer.is_unpaced) && self.validators_backlog().is_none()
+        {
+            for envelope in self.seal_again(transactions) {
+                self.publish(envelope.bytes, |peer| peer.is_unpaced);
+            }
+        }
+    }
+
+    /// Sends a peer the transactions that it has asked for.
+    pub fn resend(&mut self, peer: &PublicKey, transactions: Vec<(Height, VerifiedTransaction)>) {
+        for envelope in self.seal_again(transactions) {
+            if let Some(link) = self.links.get_mut(peer) {
+                link.send_first(envelope);
+            }
+        }
+    }
+
+    /// Asks a peer for transactions that it has announced.
+    pub fn ask(&mut self, peer: &PublicKey, ids: Vec<TxId>) {
+        if let Some(link) = self.links.get_mut(peer) {
+            link.notify(GossipNotice::Want(ids), &mut self.outgoing.direct);
+        }
+    }
+
+    /// Handles a peer's notice. Returns it if the replica must answer it.
+    pub fn receive(
+        &mut self,
+        peer: &PublicKey,
+        notice: GossipNotice,
+        now: Duration,
+    ) -> Option<GossipNotice> {
+        let link = self.links.get_mut(peer)?;
+        let is_for_replica = match notice {
+            GossipNotice::Pause(is_paused) => {
+                self.streams_opened += u64::from(link.paused.is_set() && !is_paused);
+                link.paused.record(is_paused, now);
+                false
+            }
+            GossipNotice::Backlog(has_backlog) => {
+                link.peer_backlog.record(has_backlog, now);
+                false
+            }
+            GossipNotice::Have(_) => link.accepts_announcement(now),
+            GossipNotice::Want(_) => std::mem::take(&mut link.may_ask),
+        };
+        is_for_replica.then_some(notice)
+    }
+}

@@ -1,0 +1,204 @@
+//! Connects relays, lets them exchange greetings, and checks the trees that result. The simulator
+//! has the tests with traffic.
+
+use super::*;
+use crate::{
+    Fetched, HEARTBEAT_VERSION, Needs,
+    envelope_sender::LinkPriority,
+    feed::{FeedPosition, PATH_NODES_MAX},
+};
+use ledger::{
+    envelope::EnvelopeId,
+    test_chain::{key, keys, validator_set},
+};
+use replica::Forwarding;
+use std::{collections::BTreeSet, ops::Range};
+
+/// Nodes 1 to 4 are the validators.
+#[derive(Default)]
+struct Relays {
+    relays: BTreeMap<u8, Relay>,
+    links: BTreeMap<u8, BTreeMap<u8, PeerLink>>,
+    plans: BTreeMap<u8, SendingPlan>,
+    numbers: BTreeMap<PublicKey, u8>,
+    now: Duration,
+}
+
+fn feed(validator: u8) -> FeedId {
+    FeedId::Envelopes(key(validator).address())
+}
+
+fn pairs(nodes: Range<u8>) -> Vec<(u8, u8)> {
+    let later = |a| (a + 1..nodes.end).map(move |b| (a, b));
+    nodes.clone().flat_map(later).collect()
+}
+
+impl Relays {
+    fn new(pairs: &[(u8, u8)]) -> Self {
+        let mut all = Self::default();
+        for (node, peer) in pairs.iter().flat_map(|(a, b)| [(*a, *b), (*b, *a)]) {
+            let link = PeerLink {
+                key: key(peer).public_key(),
+                is_configured: false,
+                stream: Some(1),
+                needs: None,
+                protocol: Some(HEARTBEAT_VERSION),
+                receives_gossip: true,
+            };
+            all.numbers.insert(link.key, peer);
+            all.links.entry(node).or_default().insert(peer, link);
+        }
+        for node in all.links.keys() {
+            let mut relay = Relay::new(key(*node).address());
+            relay.set_validators(&validator_set(&keys(1, 4)));
+            all.relays.insert(*node, relay);
+        }
+        all.settle();
+        all
+    }
+
+    /// Runs for ten seconds, in which all greetings arrive every 100 ms.
+    fn settle(&mut self) {
+        let keys = BTreeMap::from_iter(self.numbers.iter().map(|(key, node)| (*node, *key)));
+        for _ in 0..100 {
+            self.now += Duration::from_millis(100);
+            for (node, relay) in &mut self.relays {
+                relay.set_links(&Vec::from_iter(self.links[node].values().cloned()));
+                let update = relay.update(self.now).unwrap();
+                self.plans.insert(*node, update.plan);
+                let peers = Vec::from_iter(self.links[node].keys().copied());
+                let unreached = (1..=4).filter(|one| one != node && !peers.contains(one));
+                let unreached: BTreeSet<_> = unreached.map(|one| key(one).address()).collect();
+                for peer in peers {
+                    let needs = Needs {
+                        unreached: unreached.clone(),
+                        feeds: relay.greeting(&keys[&peer]),
+                        ..Needs::default()
+                    };
+                    let link = self.links.get_mut(&peer).unwrap().get_mut(node).unwrap();
+                    link.needs = Some(Needs::decode(&needs.encode()).unwrap().into());
+                }
+            }
+        }
+    }
+
+    fn remove(&mut self, node: u8) {
+        self.relays.remove(&node);
+        self.plans.remove(&node);
+        for links in self.links.values_mut() {
+            links.remove(&node);
+        }
+        self.settle();
+    }
+
+    fn source(&self, node: u8, feed: FeedId) -> Option<u8> {
+        Some(self.numbers[&self.relays[&node].source_of(&feed)?])
+    }
+
+    /// The hops from a validator. `None` if the sources end, or form a circle.
+    fn depth(&self, node: u8, feed: FeedId) -> Option<usize> {
+        let path = std::iter::successors(Some(node), |node| self.source(*node, feed));
+        path.take(PATH_NODES_MAX).position(|node| node <= 4)
+    }
+
+    /// How many copies of feeds a node sends to followers.
+    fn copies(&self, node: u8) -> usize {
+        let links = self.plans[&node].links.iter();
+        let followers = links.filter(|link| self.numbers[&link.key] > 4);
+        followers.map(|link| link.shares.len()).sum()
+    }
+}
+
+#[test]
+fn connected_followers_form_shallow_trees_with_one_root() {
+    let relays = Relays::new(&pairs(1..29));
+    assert_eq!((1..=4).map(|node| relays.copies(node)).sum::<usize>(), 5);
+    for follower in 5..29 {
+        assert!(relays.copies(follower) <= 6, "{}", relays.copies(follower));
+        for feed in (1..=4).map(feed).chain([FeedId::Blocks]) {
+            assert!(relays.depth(follower, feed).unwrap() <= 8);
+        }
+    }
+    for relay in relays.relays.values() {
+        assert_eq!(relay.next_tick(), None, "the trees are still changing");
+    }
+}
+
+#[test]
+fn a_tree_outlives_its_root_and_ends_with_its_validator() {
+    let mut relays = Relays::new(&pairs(1..13));
+    let root = (5..13).find(|node| relays.source(*node, feed(1)) == Some(1));
+    relays.remove(root.unwrap());
+    let followers = Vec::from_iter((5..13).filter(|node| Some(*node) != root));
+    assert!(
+        followers
+            .iter()
+            .all(|n| relays.depth(*n, feed(1)).is_some())
+    );
+    relays.remove(1);
+    assert!(
+        followers
+            .iter()
+            .all(|n| relays.source(*n, feed(1)).is_none())
+    );
+}
+
+#[test]
+fn a_source_that_stays_behind_is_replaced() {
+    let mut relays = Relays::new(&pairs(1..9));
+    let node = (5..9)
+        .find(|n| relays.depth(*n, feed(1)) > Some(1))
+        .unwrap();
+    let before = relays.source(node, feed(1));
+    let claim = |relays: &mut Relays, sequence, arrived| {
+        let position = |sequence| FeedPosition { run: 1, sequence };
+        let relay = relays.relays.get_mut(&node).unwrap();
+        let positions = [(feed(1), position(sequence))].into();
+        relay.receive_positions(&key(2).public_key(), &positions, relays.now);
+        relay.record_envelope(key(1).address(), position(arrived), true, relays.now);
+        relay.record_answer(&Fetched::Bodies(Vec::new()), relays.now + REVIEW_EVERY);
+        relays.settle();
+        relays.source(node, feed(1))
+    };
+    assert_eq!(claim(&mut relays, 5, 5), before);
+    assert_ne!(claim(&mut relays, 9, 8), before);
+}
+
+#[test]
+fn a_validator_has_one_slot_for_its_feed_and_one_for_the_blocks() {
+    let mut links = pairs(1..5);
+    links.extend((5..9).map(|follower| (1, follower)));
+    let relays = Relays::new(&links);
+    let shares = relays.plans[&1]
+        .links
+        .iter()
+        .flat_map(|link| link.shares.values());
+    let priorities = Vec::from_iter(shares.map(|share| share.priority));
+    let count = |priority| priorities.iter().filter(|one| **one == priority).count();
+    assert_eq!(count(LinkPriority::Validator), 3);
+    assert_eq!(count(LinkPriority::Slot), 2);
+    assert_eq!(count(LinkPriority::Spare), 4 * 5 - 2);
+}
+
+#[test]
+fn one_node_passes_on_what_a_follower_sends() {
+    let mut links = pairs(1..6);
+    links.extend([(5, 6), (6, 7)]);
+    let relays = Relays::new(&links);
+    let forwarding = |node, follower: u8| {
+        let follower = key(follower).public_key();
+        relays.relays[&node].forwarding(
+            &follower,
+            &EnvelopeId {
+                origin: follower,
+                incarnation: 1,
+                sequence: 7,
+            },
+        )
+    };
+    let passing = (1..=4).filter(|node| forwarding(*node, 5) != Forwarding::Keep);
+    assert_eq!(passing.count(), 1);
+    assert_eq!(relays.relays[&7].upstream, Some(key(6).public_key()));
+    assert_eq!(relays.relays[&6].upstream, Some(key(5).public_key()));
+    assert_eq!([forwarding(6, 7), forwarding(5, 6)], [Forwarding::Adopt; 2]);
+}
