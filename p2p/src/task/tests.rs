@@ -51,6 +51,9 @@ async fn honest_as(config: Config) -> (Network, mpsc::Receiver<Event>, Swarm<Beh
         }
     };
     timeout(TIMEOUT, connected).await.expect("connects");
+    let (behaviour, honest) = (hostile.behaviour_mut(), network.local().id());
+    behaviour.gossip.inner.add_explicit_peer(&honest);
+    behaviour.consensus.inner.add_explicit_peer(&honest);
     (network, events, hostile)
 }
 

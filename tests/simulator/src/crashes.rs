@@ -151,7 +151,9 @@ impl Simulation {
         self.report.crashes_in_upgrade += u64::from(self.is_switching(node));
         self.add_to_trace(b"crash");
         self.note(format_args!("node {node} crashes"));
-        let wipe = self.random.chance(self.world.wipe_percent) && self.can_spare_a_vote();
+        let wipe = self.random.chance(self.world.wipe_percent)
+            && self.can_spare_a_vote()
+            && self.can_learn_heights(node);
         self.stop(node);
         let Node {
             disk,

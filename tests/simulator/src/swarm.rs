@@ -85,7 +85,8 @@ impl World {
     }
 
     fn choose_topology(&mut self, random: &mut Random) {
-        if self.nodes > 7 || !random.chance(30) {
+        let is_costly = self.nodes > 7 || self.slow_nodes == self.nodes;
+        if is_costly || !random.chance(30) {
             return;
         }
         let followers = 1 + random.index(3);

@@ -72,6 +72,15 @@ impl World {
 }
 
 impl Simulation {
+    /// A validator that has lost its data votes again only after the others have proven their
+    /// heights to it directly. Without links to them it needs its operator.
+    pub(super) fn can_learn_heights(&self, node: usize) -> bool {
+        let first_observer = self.world.genesis_validators();
+        let observers = first_observer..first_observer + self.world.observers;
+        let mut validators = (0..self.world.nodes).filter(|peer| !observers.contains(peer));
+        observers.contains(&node) || validators.all(|peer| peer == node || self.cables[node][peer])
+    }
+
     /// Nodes are configured with the validators, and a validator with its sentry.
     pub(super) fn is_configured(&self, node: usize, peer: usize) -> bool {
         let validators = self.world.genesis_validators();

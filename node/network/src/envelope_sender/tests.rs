@@ -341,11 +341,13 @@ fn a_link_is_saturated_while_transactions_wait_for_it() {
     let mut scene = Scene::direct();
     scene.acknowledge(&[2, 3, 4]);
     scene.add(200);
+    // Each link carries the data up to one probe in 300 ms.
     for _ in 0..12 {
-        let on_the_link = std::mem::take(&mut scene.sent);
         scene.advance(300 * MS);
-        for (to, transmission) in on_the_link {
-            if let Transmission::Probe(probe) = transmission {
+        for to in [2, 3, 4].map(peer) {
+            let is_probe = |one: &(_, _)| one.0 == to && matches!(one.1, Transmission::Probe(_));
+            let oldest = scene.sent.iter().position(is_probe).unwrap();
+            if let (_, Transmission::Probe(probe)) = scene.sent.remove(oldest) {
                 scene.sender.acknowledge(&to, probe, scene.now);
             }
         }

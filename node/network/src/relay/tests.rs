@@ -114,7 +114,8 @@ fn connected_followers_form_shallow_trees_with_one_root() {
     let relays = Relays::new(&pairs(1..29));
     assert_eq!((1..=4).map(|node| relays.copies(node)).sum::<usize>(), 5);
     for follower in 5..29 {
-        assert!(relays.copies(follower) <= 6, "{}", relays.copies(follower));
+        // It gets five feeds, and sends less than twice as much.
+        assert!(relays.copies(follower) < 10, "{}", relays.copies(follower));
         for feed in (1..=4).map(feed).chain([FeedId::Blocks]) {
             assert!(relays.depth(follower, feed).unwrap() <= 8);
         }

@@ -74,14 +74,14 @@ impl Relay {
         }
     }
 
-    /// Whether this node should announce in turn what a peer announces. A faulty validator may
-    /// have given a transaction to the followers only, who would otherwise leave it at that.
+    /// Whether this node should announce in turn what a peer announces. A peer without links to a
+    /// quorum cannot repair a loss beyond this node, and no block with the transaction would pass.
     pub fn repeats_announcements_of(&self, peer: &PublicKey) -> bool {
-        !self.is_validator()
-            && self
-                .peers
-                .get(peer)
-                .is_some_and(|peer| self.is_downstream(peer))
+        let Some((peer, validators)) = self.peers.get(peer).zip(self.validators.as_ref()) else {
+            return false;
+        };
+        let mut needs = peer.needs().into_iter();
+        self.is_downstream(peer) || needs.any(|needs| !needs.reaches_quorum(validators))
     }
 
     /// Whether a peer is a follower that has an upstream.

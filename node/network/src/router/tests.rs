@@ -360,7 +360,8 @@ fn strangers_get_votes_only_while_they_are_few_and_not_again_at_once() {
     // The ninth may be the only relay, so it gets its turn while the height is stuck.
     for _ in 0..8 {
         routers.wait(STUCK_PAUSE_MAX);
-        routers.ask(18, 1, &greedy);
+        routers.deliver(18, 1, &stuck);
+        routers.settle();
     }
     assert!(copies(&routers, 18) > 0);
     assert_eq!(routers.gossiped, []);

@@ -40,7 +40,9 @@ impl Simulation {
             let peer = &self.nodes[peer];
             peer.settings.blocks_kept.is_none() && !peer.disk.blocks_from(wanted).is_empty()
         };
-        this.settings.backfills && self.honest().any(keeps_it)
+        let is_source =
+            |peer: &usize| self.cables[node][*peer] && !self.world.is_faulty_relay(*peer);
+        this.settings.backfills && self.honest().filter(is_source).any(keeps_it)
     }
 
     fn schedule_backfill_tick(&mut self, node: usize, after: Duration) {

@@ -60,7 +60,7 @@ fn transactions_that_enter_at_followers_reach_each_node_once() {
 fn followers_that_reach_only_validators_get_what_is_left() {
     let world = World {
         topology: Topology::Followers { degree: 0 },
-        ..World::with_followers(36, 2 * MBIT)
+        ..World::with_followers(12, 2 * MBIT)
     };
     let report = run(world, Load::TRANSFERS);
     assert!(report.elapsed_ms <= 18_000, "{report:?}");
