@@ -48,6 +48,10 @@ pub enum Fetched {
 }
 
 #[derive(Clone, Debug)]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "most inputs are packets, and none is kept"
+)]
 pub enum NetworkInput {
     /// The time of [`crate::NetworkCore::next_tick`] has come.
     Tick,

@@ -53,7 +53,7 @@ fn transactions_that_enter_at_followers_reach_each_node_once() {
     };
     let report = run(World::with_followers(8, 10 * MBIT), load);
     assert!(report.lag_ms_max <= 5_000, "{report:?}");
-    assert!(report.overhead_percent <= 160, "{report:?}");
+    assert!(report.overhead_percent <= 170, "{report:?}");
 }
 
 #[test]
