@@ -111,7 +111,8 @@ impl Relays {
 
 #[test]
 fn connected_followers_form_shallow_trees_with_one_root() {
-    let relays = Relays::new(&pairs(1..29));
+    let mut relays = Relays::new(&pairs(1..29));
+    relays.settle();
     assert_eq!((1..=4).map(|node| relays.copies(node)).sum::<usize>(), 5);
     for follower in 5..29 {
         // It gets five feeds, and sends less than twice as much.

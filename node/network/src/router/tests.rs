@@ -358,8 +358,10 @@ fn strangers_get_votes_only_while_they_are_few_and_not_again_at_once() {
     routers.settle();
     assert_eq!([10, 18].map(|node| copies(&routers, node)), [2, 0]);
     // The ninth may be the only relay, so it gets its turn while the height is stuck.
+    routers.broadcast(1, &proposal());
     for _ in 0..8 {
         routers.wait(STUCK_PAUSE_MAX);
+        routers.ask(18, 1, &greedy);
         routers.deliver(18, 1, &stuck);
         routers.settle();
     }
