@@ -275,6 +275,7 @@ impl PacedLink {
     /// Sends what the window allows.
     pub(super) fn send(&mut self, context: &mut SendContext<'_>) {
         let now = context.now;
+        self.window.is_between_validators = self.is_validator && context.is_validator;
         self.window.review(now);
         self.paused.expire(now);
         self.peer_backlog.expire(now);

@@ -4,6 +4,11 @@
 //! puts *probes* between its data, and measures how long their acknowledgements take. What exceeds
 //! the shortest round trip is time in a queue. The window grows while that time is below a target,
 //! and shrinks while it is above, as in LEDBAT (RFC 6817).
+//!
+//! A delay that the smallest window does not end has another cause, such as a busy processor, an
+//! upload or a longer route. Yielding to it would starve the link and help no vote. So it counts as
+//! part of the round trip from then on. Only links between validators conclude this quickly: if the
+//! many links of followers did, they would take each other's queues for foreign ones.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -26,6 +31,8 @@ const SILENT_AFTER: Duration = Duration::from_secs(3);
 const PROBES_MAX: usize = 64;
 /// How often the window and the shortest round trip are checked against what has happened since.
 const REVIEW_EVERY: Duration = Duration::from_secs(2);
+/// A long delay at the smallest window is accepted after this time, and three round trips.
+const FOREIGN_DELAY_AFTER: Duration = Duration::from_millis(600);
 /// The weight of earlier probes in the measured rate, for each new one.
 const RATE_MEMORY: f64 = 15.0 / 16.0;
 
@@ -74,6 +81,11 @@ pub(super) struct Window {
     base: Option<Duration>,
     /// When the window last held data back.
     limited_at: Option<Duration>,
+    pub is_between_validators: bool,
+    /// Since when the smallest window has had a long delay, and its shortest round trip.
+    delayed: Option<(Duration, Duration)>,
+    /// Whether the window doubles in each round trip, until it causes a queue.
+    is_recovering: bool,
     period: Period,
     /// Decaying sums over the probes: the bytes before each, and the seconds that they took.
     queued_bytes: f64,
@@ -91,6 +103,9 @@ impl Window {
             waits_since: None,
             base: None,
             limited_at: None,
+            is_between_validators: false,
+            delayed: None,
+            is_recovering: false,
             period: Period::beginning(now),
             queued_bytes: 0.0,
             queued_seconds: 0.0,
@@ -174,6 +189,9 @@ impl Window {
         let arrived = probe.sent - std::mem::replace(&mut self.acknowledged, probe.sent);
 
         let round_trip = now.saturating_sub(probe.at);
+        if self.is_between_validators {
+            self.watch_for_foreign_delay(round_trip, now);
+        }
         let base = self.base.map_or(round_trip, |base| base.min(round_trip));
         self.base = Some(base);
         self.queued_bytes = self.queued_bytes * RATE_MEMORY + probe.in_flight as f64;
@@ -181,6 +199,8 @@ impl Window {
 
         let allowed = base + QUEUE_TARGET * (1 + u32::from(is_behind));
         let factor = allowed.div_duration_f64(round_trip).clamp(0.5, 2.0);
+        self.is_recovering &= factor >= 1.0;
+        let factor = if self.is_recovering { 2.0 } else { factor };
         if factor < 1.0 || self.limited_at >= Some(probe.at) {
             self.scale(factor, arrived);
         }
@@ -188,6 +208,23 @@ impl Window {
         let shortest = self.period.round_trip_min.get_or_insert(round_trip);
         *shortest = round_trip.min(*shortest);
         Some(probe.offset)
+    }
+
+    fn watch_for_foreign_delay(&mut self, round_trip: Duration, now: Duration) {
+        let is_long = self
+            .base
+            .is_some_and(|base| round_trip > base + 2 * QUEUE_TARGET);
+        if !is_long || self.bytes >= BYTES_MIN * 3 / 2 {
+            self.delayed = None;
+            return;
+        }
+        let (since, shortest) = self.delayed.get_or_insert((now, round_trip));
+        *shortest = round_trip.min(*shortest);
+        if now >= *since + FOREIGN_DELAY_AFTER.max(3 * *shortest) {
+            self.base = Some(*shortest);
+            self.delayed = None;
+            self.is_recovering = true;
+        }
     }
 
     /// Changes the window so that it is multiplied by `factor` when all of it has arrived.
@@ -208,8 +245,7 @@ impl Window {
         if ended.in_flight_max < self.bytes / 4 {
             self.bytes = (self.bytes / 2).max(BYTES_AT_FIRST);
         }
-        // A delay that the smallest window does not end has another cause, such as a download or a
-        // longer route. Yielding to it would starve the link.
+        // A short delay is accepted later than a long one, because a node's own links can cause it.
         if ended.window_max < BYTES_MIN * 5 / 4 && ended.round_trip_min.is_some() {
             self.base = ended.round_trip_min;
         }
@@ -238,5 +274,37 @@ impl Window {
         // Until much has been sent, a few slow probes say more about the processor than the link.
         let bytes = self.queued_bytes + BYTES_AT_FIRST as f64;
         (bytes / (self.queued_seconds + overdue.as_secs_f64())) as u64
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Sends whole windows for three seconds, and returns the bytes.
+    fn send(window: &mut Window, now: &mut Duration, round_trip: Duration) -> u64 {
+        let (before, end) = (window.sent, *now + Duration::from_secs(3));
+        while *now < end {
+            window.review(*now);
+            while window.admits_more(0, *now) {
+                window.record_sent(window.step_bytes());
+            }
+            let number = window.sent;
+            window.record_probe(number, 0, *now);
+            *now += round_trip;
+            window.acknowledge(number, false, *now);
+        }
+        window.sent - before
+    }
+
+    #[test]
+    fn a_window_does_not_yield_to_a_delay_that_it_does_not_cause() {
+        let mut now = Duration::from_millis(1);
+        let mut window = Window::new(Duration::ZERO);
+        window.is_between_validators = true;
+        window.record_probe(0, 0, Duration::ZERO);
+        window.acknowledge(0, false, now);
+        let sent = send(&mut window, &mut now, Duration::from_millis(200));
+        assert!(sent > 1 << 20, "{sent}");
     }
 }
