@@ -33,6 +33,8 @@ CONGESTION_CONTROL = "cubic"
 # bob makes single payments, and carol requests snapshots. `bench` takes the richest.
 BALANCES = {"alice": 10**9, "bob": 10**9, "carol": 10**9, "faucet": 10**15}
 SPACE = "rows"
+# In a large network, a follower does not discover all others at once.
+DISCOVERED_PEERS_MIN = 8
 ROW_BYTES = 1000
 # The exit code of timeout(1) after it has killed its command.
 KILLED = 137
@@ -110,14 +112,16 @@ class Cluster:
         host.stop(self._processes.pop(host.name))
 
     def start_validators(self, uplink_mbit: float | None) -> None:
-        """Starts the followers, too. Returns when all are ready and fully connected, and `SPACE` exists."""
+        """Starts the followers, too. Returns when all are ready and connected, and `SPACE` exists."""
         for host in self.first_nodes:
             host.uplink.limit(uplink_mbit)
             self.start(host)
 
         def is_connected(host: Host) -> bool:
             status = self.status(host)
-            return bool(status["ready"] and status["peers"] == len(self.reachable_from(host)))
+            reachable = len(self.reachable_from(host))
+            needed = reachable if host in self.validators else min(reachable, DISCOVERED_PEERS_MIN)
+            return bool(status["ready"] and needed <= status["peers"] <= reachable)
 
         for host in self.first_nodes:
             eventually(f"{host.name} is ready and connected", partial(is_connected, host))
