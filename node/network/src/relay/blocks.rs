@@ -125,7 +125,7 @@ impl Relay {
         {
             return false;
         }
-        self.expect(&block.positions, now);
+        self.expect_positions(&block.positions, now);
         let position = FeedPosition::of_block(height);
         self.progress.record(FeedId::Blocks, position, now);
         let queue = &mut self.blocks;
@@ -149,7 +149,7 @@ impl Relay {
     pub fn expect_block(&mut self, head: &PeerHead, now: Duration) {
         if head.proven && head.height > self.blocks.committed {
             let position = FeedPosition::of_block(head.height);
-            self.expect(&[(FeedId::Blocks, position)].into(), now);
+            self.expect_positions(&[(FeedId::Blocks, position)].into(), now);
         }
     }
 

@@ -149,12 +149,12 @@ impl Relay {
             self.progress.record(of_peer, *position, now);
         }
         if is_trusted {
-            self.expect(positions, now);
+            self.expect_positions(positions, now);
         }
     }
 
     /// Gives the sources a deadline for the positions that a peer claims to have.
-    pub(super) fn expect(&mut self, positions: &FeedPositions, now: Duration) {
+    pub(super) fn expect_positions(&mut self, positions: &FeedPositions, now: Duration) {
         for (feed, position) in positions {
             let source = self.sources.get(feed);
             if let Some(source) = source.filter(|one| one.kind != SourceKind::Pushing)
