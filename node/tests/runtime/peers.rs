@@ -80,8 +80,8 @@ fn only_valid_votes_are_forwarded() {
     let scene = scene();
     let (chain, [own, away]) = (&scene.chain, &scene.keys);
     Runtime::new().unwrap().block_on(async {
+        let mut other = TestPeer::subscribe(2, *chain, &scene.address).await;
         let mut malicious = TestPeer::connect(1, *chain, &scene.address).await;
-        let mut other = TestPeer::connect(2, *chain, &scene.address).await;
         let unknown = SecretKey::from_seed([9; 32]);
         let good = [vote(chain, away, 1, 2), vote(chain, away, 2, 0)];
         malicious.send_vote(vote(chain, away, 3, 0));
@@ -90,8 +90,6 @@ fn only_valid_votes_are_forwarded() {
         malicious.send_vote(good[0]);
         malicious.send_vote(forged(vote(chain, away, 2, 0)));
         malicious.send_vote(good[1]);
-        // The order may differ: the node may have sent the first vote before it knew that the other peer subscribes, and then sends it
-        // again later.
         let received = [other.next_vote(own).await, other.next_vote(own).await];
         assert!(
             good.iter().all(|vote| received.contains(vote)),
@@ -125,8 +123,8 @@ fn a_transaction_without_an_account_is_not_forwarded() {
     let scene = scene();
     let (chain, [_, away]) = (&scene.chain, &scene.keys);
     Runtime::new().unwrap().block_on(async {
+        let mut other = TestPeer::subscribe(2, *chain, &scene.address).await;
         let test_peer = TestPeer::connect(1, *chain, &scene.address).await;
-        let mut other = TestPeer::connect(2, *chain, &scene.address).await;
         let nobody = SecretKey::from_seed([9; 32]);
         // A validator has an account.
         for (sender, number) in [(&nobody, 0), (&nobody, 1), (away, 2)] {
@@ -150,8 +148,8 @@ fn one_attestation_for_each_validator_and_height_is_forwarded() {
     let scene = scene();
     let (chain, [_, away]) = (&scene.chain, &scene.keys);
     Runtime::new().unwrap().block_on(async {
+        let mut other = TestPeer::subscribe(2, *chain, &scene.address).await;
         let mut test_peer = TestPeer::connect(1, *chain, &scene.address).await;
-        let mut other = TestPeer::connect(2, *chain, &scene.address).await;
         let attest = |key: &SecretKey, height, root| {
             let (height, root) = (Height(height), StateRoot([root; 32]));
             Attestation::new(key, chain, AttestedRoot { height, root })

@@ -28,6 +28,14 @@ impl TestPeer {
         test_peer
     }
 
+    /// Connects, and waits for a consensus message of the node. Only that shows that the node knows
+    /// this peer's subscriptions. It does not forward again what it has received earlier.
+    pub async fn subscribe(seed: u8, chain: ChainId, to: &str) -> Self {
+        let mut test_peer = Self::connect(seed, chain, to).await;
+        test_peer.next_message(Channel::Consensus).await;
+        test_peer
+    }
+
     /// Skips events until one is wanted, and returns it.
     pub async fn until(&mut self, wanted: impl Fn(&Event) -> bool) -> Event {
         self.first(|_, event| wanted(&event).then_some(event)).await
