@@ -102,7 +102,7 @@ fn limit_unacknowledged(stream: &tokio::net::TcpStream) {
     }
 }
 
-/// On other systems dead connections are detected by lost pings, which takes a minute.
+/// On other systems dead connections are detected by lost pings, which takes a minute or more.
 #[cfg(not(target_os = "linux"))]
 fn limit_unacknowledged(_: &tokio::net::TcpStream) {}
 

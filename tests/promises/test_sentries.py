@@ -1,9 +1,10 @@
 """Follows the runbooks for sentries and API nodes, with ports on loopback in place of the hosts."""
 
 import re
+import shutil
 import unittest
 
-from harness.program import binary, eventually, sandbox, text_of
+from harness.program import binary, eventually, sandbox, stop, text_of
 from harness.runbooks import Section
 
 SENTRIES = Section("deploying.md#validators-behind-sentries")
@@ -81,6 +82,26 @@ class Sentries(unittest.TestCase):
         for name in processes:
             self.await_tolerance(name, 0, ["bern"])
             self.assertEqual(self.program.status(name)["notices"], [])
+
+    def test_a_wiped_validator_votes_again_as_the_runbook_says(self):
+        program, processes = self.program, self.start({name: f"{name}-sentry" for name in VALIDATORS})
+        self.await_tolerance("paris", 1)
+        stop(processes["paris"])
+        for folder in (program.folder / "paris").iterdir():
+            if folder.is_dir():
+                shutil.rmtree(folder)
+        wiped = program.start_node("paris")
+        self.pay()
+        highest = max(program.status(name)["height"] for name in VALIDATORS[1:])
+        eventually("paris follows the chain", lambda: program.status("paris")["height"] >= highest)
+        self.assertFalse(program.status("paris")["voting"])
+        stop(wiped)
+        line = arguments(SENTRIES, "tintype node --vote-from", {"HEIGHT": str(highest + 3)})
+        program.spawn(f"{line} --dir paris", "paris.log")
+        eventually("the others have that height", lambda: program.status("rome")["height"] >= highest + 3)
+        # From now on, no block is made without paris.
+        stop(processes["rome"])
+        self.pay()
 
     def test_a_sentry_that_two_validators_share_leaves_no_tolerance(self):
         sentry_of = {"paris": "paris-sentry", "rome": "rome-sentry", "oslo": "oslo-sentry", "bern": "oslo-sentry"}

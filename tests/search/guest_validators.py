@@ -1,4 +1,4 @@
-"""Steps in which a further validator votes for a while: with a signer, or with the last release."""
+"""Steps in which a further validator votes for a while: with a signer, behind sentries, or with the last release."""
 
 import shutil
 import subprocess
@@ -101,6 +101,36 @@ def fail_signer(world: World) -> None:
 
 def is_active(node: Node) -> bool:
     return bool((node.get("status") or {}).get("voting"))
+
+
+@step(0.6, has_room)
+def vote_behind_sentries(world: World) -> None:
+    """A validator reaches only its two sentries, and one of them fails. Mostly, the chain needs its votes."""
+    random, net, folder = world.random, world.net, world.new_folder("hidden")
+    sentries = [outside_node(world, world.new_folder("sentry")) for _ in range(2)]
+    options = addresses(world.program.reserve_ports(), [sentry.port for sentry in sentries])
+    succeed(world.program, "init", "--no-discovery", "--genesis", net.genesis_file, *options, "--dir", folder)
+    hidden, fault = Node(folder, False), random.choice(("killed", "paused", "cut off"))
+    world.note(f"{hidden.name} joins behind two sentries, and then one is {fault}")
+    guests = [*sentries, hidden]
+    for node in guests:
+        net.start(node)
+    with as_validator(world, folder / "key", guests):
+        wait(Promise.LIVE, f"{hidden.name} votes", lambda: is_active(hidden))
+        if world.has_quorum() and len(world.running()) > 2 and random.random() < 0.7:
+            net.pause(random.choice(world.running()))
+        failed = random.choice(sentries)
+        if fault == "killed":
+            net.end(failed, "kill")
+        elif fault == "paused":
+            net.pause(failed)
+        with cut_off(world.program.env, [failed.folder] * (fault == "cut off")):
+            send_a_burst(world, takes_snapshot=True)
+            heal_all(world)
+            height = world.chain.height
+            wait(Promise.LIVE, f"{hidden.name} keeps up", lambda: hidden.ready_height() >= height)
+        peers = hidden.get("status")["peers"]
+        expect(peers <= len(sentries), Promise.CLOSED, f"{hidden.name} has {peers} peers")
 
 
 @step(0.8, lambda world: world.old and has_room(world) and world.chain.state.protocol <= LAST_RELEASE_PROTOCOL)

@@ -328,13 +328,14 @@ impl NetworkCore {
                     self.sender.pass_on(&transactions, epoch, follower);
                 }
             }
-            // They are probably in the queued blocks, and peers would ask for them in vain.
+            // The queued blocks probably contain the transactions, so peers would ask in vain.
             NetworkCommand::Announce(_) if self.relay.has_queued_blocks() => {}
             NetworkCommand::Announce(pending) => self.sender.announce(pending, now),
             NetworkCommand::Ask { peer, ids } => self.sender.ask(&peer, ids),
             NetworkCommand::Resend { peer, transactions } => {
-                if !transactions.is_empty() && !self.sender.is_held_back(now) {
-                    self.relay.suspect_upstream(&peer, now);
+                if !transactions.is_empty() {
+                    let has_backlog = self.sender.is_held_back(now);
+                    self.relay.suspect_upstream(&peer, has_backlog, now);
                 }
                 self.sender.resend(&peer, transactions);
             }

@@ -4,7 +4,7 @@ use crate::feed::{FeedId, FeedPosition, FeedPositions};
 use ledger::{
     certificate::VoteKind,
     codec::{self, CodecError},
-    hash::{BlockHash, TxId},
+    hash::BlockHash,
     units::{Height, Round, TimestampMs},
     validators::VALIDATORS_MAX,
 };
@@ -73,13 +73,15 @@ impl DecidedBlock {
 
     /// About the size of its encoding.
     pub fn bytes(&self) -> u64 {
-        let (ids, certificates) = match &self.proposal {
-            Some(Message::Proposal(_, block)) => (block.transactions.len(), 2),
-            _ => (0, 1),
+        let proposal = match &self.proposal {
+            Some(Message::Proposal(_, block)) => {
+                size_of_val(&block.transactions[..]) + size_of_val(block.parent_signatures())
+            }
+            _ => 0,
         };
-        let votes = certificates * size_of_val(self.votes.votes());
+        let votes = size_of_val(self.votes.votes());
         let positions = self.positions.len() * size_of::<(FeedId, FeedPosition)>();
-        (ids * size_of::<TxId>() + votes + positions) as u64
+        (proposal + votes + positions) as u64
     }
 
     fn check_bounds(&self) -> Result<(), CodecError> {

@@ -39,7 +39,8 @@ impl Replica {
                 return Ok(());
             }
             let has_quorum = |position, kind| self.consensus.has_quorum(position, kind);
-            self.latency.observe(has_quorum, step.now.unix);
+            let validators = self.state.next_validators();
+            self.latency.observe(validators, has_quorum, step.now.unix);
             self.consensus
                 .set_learned(self.latency.timeouts(self.config.timeouts));
             if actions.is_empty() && !self.validate_next(step)? && !self.advance(step)? {

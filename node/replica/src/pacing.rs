@@ -9,8 +9,16 @@ use super::{
     mempool::Source,
     message::{NOTICE_IDS_MAX, REPEATED_BYTES_MAX},
 };
-use ledger::{hash::TxId, keys::PublicKey, transaction::VerifiedTransaction, units::Height};
-use std::{collections::VecDeque, time::Duration};
+use ledger::{
+    hash::{Address, TxId},
+    keys::PublicKey,
+    transaction::VerifiedTransaction,
+    units::Height,
+};
+use std::{
+    collections::{BTreeSet, VecDeque},
+    time::Duration,
+};
 
 /// The shortest time between two announcements of a pending transaction.
 pub(super) const ANNOUNCE_EVERY: Duration = Duration::from_secs(2);
@@ -22,6 +30,8 @@ pub(super) struct Pacing {
     released: u64,
     /// The pages of reports that are not released yet: this node's, and adopted ones. They go first.
     pages: VecDeque<VerifiedTransaction>,
+    /// The nodes whose pending reports this node announces like its own.
+    adopted_reporters: BTreeSet<Address>,
     /// The last released transaction, if it ends beyond the credit.
     in_transit: Option<VerifiedTransaction>,
     /// Whether a peer may have missed everything, so that no announcement should wait longer.
@@ -34,6 +44,7 @@ impl Default for Pacing {
             pace: Pace::UNLIMITED,
             released: 0,
             pages: VecDeque::new(),
+            adopted_reporters: BTreeSet::new(),
             in_transit: None,
             has_new_peer: false,
         }
@@ -115,10 +126,14 @@ impl Replica {
         }
     }
 
-    /// Announces this node's report, and the released transactions that have been pending for long.
+    /// Announces this node's and adopted reports, and the released transactions that have been pending for long.
     pub(crate) fn announce(&mut self) {
         let epoch = self.mempool.epoch();
-        let pages = self.mempool.report_pages(&self.address).into_iter();
+        let adopted = &mut self.pacing.adopted_reporters;
+        adopted.retain(|node| !self.mempool.report_pages(node).is_empty());
+        let reporters = [&self.address].into_iter().chain(adopted.iter());
+        let pages = reporters.flat_map(|node| self.mempool.report_pages(node));
+        let pages = pages.take(NOTICE_IDS_MAX / 2);
         let mut due: Vec<_> = pages.map(|page| (epoch, page)).collect();
         let has_new_peer = std::mem::take(&mut self.pacing.has_new_peer);
         let room = NOTICE_IDS_MAX - due.len();
@@ -136,11 +151,20 @@ impl Replica {
         is_repeated: bool,
     ) {
         if is_repeated {
-            ids.iter().for_each(|id| self.mempool.adopt_announced(id));
+            ids.iter().for_each(|id| self.adopt_announced(id));
         }
         ids.retain(|id| self.mempool.get(id).is_none());
         if !ids.is_empty() && !self.mempool.is_full() {
             self.send(NetworkCommand::Ask { peer, ids });
+        }
+    }
+
+    fn adopt_announced(&mut self, id: &TxId) {
+        let page = self.mempool.get(id).filter(|one| one.report().is_some());
+        match page.map(|page| page.sender()) {
+            Some(reporter) if reporter == self.address => {}
+            Some(reporter) => _ = self.pacing.adopted_reporters.insert(reporter),
+            None => self.mempool.adopt_announced(id),
         }
     }
 

@@ -427,7 +427,7 @@ impl<P: Clone + Ord> Peers<P> {
         free.into_iter().map(|(_, name)| name.clone()).collect()
     }
 
-    /// Like [`Self::free_providers`], but without the preferred peers while as many others answer quickly. Those are
+    /// Like [`Self::free_providers`], but without the preferred peers while as many others answer quickly. Preferred peers are
     /// validators, whose uplinks the chain needs.
     pub(super) fn first_providers(
         &self,

@@ -2,7 +2,9 @@
 
 use crate::{
     envelope_sender::LinkPriority,
-    feed::{FeedGreeting, FeedId, FeedOffer, FeedPositions, FeedSubscription, ShortId},
+    feed::{
+        FeedGreeting, FeedId, FeedOffer, FeedPositions, FeedPurpose, FeedSubscription, ShortId,
+    },
     greeting::Needs,
     packet::PACING_VERSION,
     router::PeerLink,
@@ -81,6 +83,26 @@ impl RelayPeer {
 
     pub fn offer(&self, feed: &FeedId) -> Option<&FeedOffer> {
         self.needs()?.feeds.offers.get(feed)
+    }
+
+    /// Whether it is a validator, or a configured peer that leads to one.
+    pub const fn is_known_relay(&self) -> bool {
+        self.is_validator || self.gets_votes && self.link.is_configured
+    }
+
+    /// Whether its claim to lead to a validator is accepted. Such a peer sets the pace, and any
+    /// peer could make the claim. So an unknown one counts only where no other path is known.
+    pub const fn counts_as_relay(&self, needs_relay: bool) -> bool {
+        self.is_known_relay() || self.gets_votes && needs_relay
+    }
+
+    /// The feeds that it subscribes to on behalf of a validator.
+    pub fn feeds_for_validators(&self) -> impl Iterator<Item = &FeedId> {
+        let needs = self.needs().into_iter();
+        needs
+            .flat_map(|needs| &needs.feeds.subscriptions)
+            .filter(|(_, subscription)| subscription.purpose == FeedPurpose::Validators)
+            .map(|(feed, _)| feed)
     }
 
     /// Its direct stream, if that carries envelopes.

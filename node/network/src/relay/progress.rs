@@ -145,7 +145,7 @@ impl Relay {
         if peer.is_validator
             && let Some(position) = positions.get(&of_peer)
         {
-            // It has left out envelopes whose transactions this node has from a follower.
+            // The validator skips envelopes whose transactions this node has from a follower.
             self.progress.record(of_peer, *position, now);
         }
         if is_trusted {

@@ -42,6 +42,8 @@ impl Relay {
     pub(super) fn assign_slots(&self, validators: &ValidatorSet, reaches_quorum: bool) -> Slots {
         let is_validator = self.is_validator();
         let own_feed = FeedId::Envelopes(self.own);
+        let known = self.peers.values().filter(|peer| peer.is_known_relay());
+        let with_known_relay = BTreeSet::from_iter(known.flat_map(RelayPeer::feeds_for_validators));
         let mut requests = Vec::new();
         for peer in self.peers.values() {
             for (feed, since) in &peer.subscribed_since {
@@ -50,8 +52,9 @@ impl Relay {
                     FeedId::Envelopes(origin) => validators.get(origin).is_some(),
                 };
                 if let Some(subscription) = peer.subscription(feed).filter(|_| exists) {
+                    let needs_relay = !reaches_quorum && !with_known_relay.contains(feed);
                     let is_urgent = subscription.purpose == FeedPurpose::Validators
-                        && self.trusts_relay(peer, reaches_quorum);
+                        && peer.counts_as_relay(needs_relay);
                     // Followers keep the order of age, so that their trees stay as they are.
                     let claims = is_validator.then_some((
                         !peer.link.is_configured,
@@ -94,12 +97,6 @@ impl Relay {
         slots
     }
 
-    /// Whether a peer's claim to lead to a validator counts. A node that reaches a quorum itself
-    /// needs no unknown relay, and any peer could claim to be one.
-    fn trusts_relay(&self, peer: &RelayPeer, reaches_quorum: bool) -> bool {
-        peer.is_validator || peer.gets_votes && (peer.link.is_configured || !reaches_quorum)
-    }
-
     pub(super) fn purpose(&self, feed: &FeedId, slots: &Slots) -> FeedPurpose {
         let is_older_relay = |peer: &RelayPeer| {
             (peer.is_validator || peer.gets_votes)
@@ -139,6 +136,8 @@ impl Relay {
     pub(super) fn plan(&self, slots: &Slots, reaches_quorum: bool) -> SendingPlan {
         let mut plan = SendingPlan::default();
         let mut strangers = 0;
+        let is_configured_relay = |peer: &RelayPeer| peer.is_known_relay() && !peer.is_validator;
+        let needs_relay = !reaches_quorum && !self.peers.values().any(is_configured_relay);
         for peer in self
             .peers
             .values()
@@ -151,13 +150,13 @@ impl Relay {
                     stream,
                     has_feeds: peer.link.has_heartbeats(),
                     is_downstream: self.is_downstream(peer),
-                    shares: self.shares_of(peer, slots, reaches_quorum),
+                    shares: self.shares_of(peer, slots, needs_relay),
                 });
             }
             if peer.link.has_heartbeats() {
                 continue;
             }
-            let is_essential = self.trusts_relay(peer, reaches_quorum)
+            let is_essential = peer.counts_as_relay(needs_relay)
                 || self.upstream == Some(peer.link.key)
                 || peer.link.is_configured && !reaches_quorum;
             let is_stranger = !is_essential && !peer.link.is_configured;
@@ -179,7 +178,7 @@ impl Relay {
         &self,
         peer: &RelayPeer,
         slots: &Slots,
-        reaches_quorum: bool,
+        needs_relay: bool,
     ) -> BTreeMap<FeedId, FeedShare> {
         let grants = slots.of(&peer.link.key).into_iter().flatten();
         let share = |(feed, grant): (&FeedId, &SlotGrant)| {
@@ -200,7 +199,7 @@ impl Relay {
             Some(LinkPriority::Validator)
         } else if peer.link.has_heartbeats() {
             None
-        } else if self.trusts_relay(peer, reaches_quorum) {
+        } else if peer.counts_as_relay(needs_relay) {
             Some(LinkPriority::Validator)
         } else {
             Some(LinkPriority::Spare)

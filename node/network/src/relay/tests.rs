@@ -5,7 +5,7 @@ use super::*;
 use crate::{
     Fetched, HEARTBEAT_VERSION, Needs,
     envelope_sender::LinkPriority,
-    feed::{FeedPosition, PATH_NODES_MAX},
+    feed::{FeedPosition, FeedPurpose, PATH_NODES_MAX},
 };
 use ledger::{
     envelope::EnvelopeId,
@@ -203,4 +203,55 @@ fn one_node_passes_on_what_a_follower_sends() {
     assert_eq!(relays.relays[&7].upstream, Some(key(6).public_key()));
     assert_eq!(relays.relays[&6].upstream, Some(key(5).public_key()));
     assert_eq!([forwarding(6, 7), forwarding(5, 6)], [Forwarding::Adopt; 2]);
+}
+
+#[test]
+fn an_unknown_relay_sets_the_pace_only_if_no_known_one_wants_the_feed() {
+    // Node 5 is the sentry of validator 1, and nodes 6 and 7 claim to lead to the others.
+    let mut relays = Relays::new(&[(1, 5), (5, 6), (5, 7)]);
+    let mut priorities = |is_configured| {
+        let mut links = relays.links[&5].clone();
+        for node in [6, 7] {
+            let link = links.get_mut(&node).unwrap();
+            let needs = std::sync::Arc::make_mut(link.needs.as_mut().unwrap());
+            let subscription = needs.feeds.subscriptions.get_mut(&feed(1)).unwrap();
+            subscription.purpose = FeedPurpose::Validators;
+            link.is_configured = is_configured && node == 6;
+        }
+        let sentry = relays.relays.get_mut(&5).unwrap();
+        sentry.set_links(&Vec::from_iter(links.into_values()));
+        sentry.set_votes(VoteRelaying {
+            served: [6, 7].map(|node| key(node).address()).into(),
+            gets_all: false,
+        });
+        let plan = sentry.update(relays.now).unwrap().plan;
+        [6, 7].map(|node| {
+            let mut links = plan.links.iter();
+            let link = links.find(|link| link.address == key(node).address());
+            link.unwrap().shares[&feed(1)].priority
+        })
+    };
+    assert_eq!(priorities(false), [LinkPriority::Validator; 2]);
+    assert_eq!(
+        priorities(true),
+        [LinkPriority::Validator, LinkPriority::Slot]
+    );
+}
+
+#[test]
+fn a_backlog_excuses_only_a_configured_upstream() {
+    for is_configured in [true, false] {
+        let mut links = pairs(1..7);
+        links.extend([(5, 7), (6, 7)]);
+        let mut relays = Relays::new(&links);
+        for link in relays.links.get_mut(&7).unwrap().values_mut() {
+            link.is_configured = is_configured;
+        }
+        relays.settle();
+        let relay = relays.relays.get_mut(&7).unwrap();
+        let before = relay.upstream;
+        relay.suspect_upstream(&key(9).public_key(), true, relays.now);
+        relay.update(relays.now);
+        assert_eq!(relay.upstream == before, is_configured);
+    }
 }

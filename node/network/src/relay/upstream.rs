@@ -44,10 +44,13 @@ impl Relay {
         self.upstream = best.map(|peer| peer.link.key);
     }
 
-    /// A peer has asked for transactions that the upstream should have spread seconds ago.
-    pub fn suspect_upstream(&mut self, asking: &PublicKey, now: Duration) {
+    /// A peer has asked for transactions that the upstream should have spread seconds ago. A
+    /// backlog excuses only a validator or a configured peer, because any other could invent one.
+    pub fn suspect_upstream(&mut self, asking: &PublicKey, has_backlog: bool, now: Duration) {
         let upstream = self.upstream.filter(|upstream| upstream != asking);
-        if let Some(peer) = upstream.and_then(|key| self.peers.get(&key)) {
+        if let Some(peer) = upstream.and_then(|key| self.peers.get(&key))
+            && !(has_backlog && (peer.is_validator || peer.link.is_configured))
+        {
             self.suspicions
                 .add(FeedId::Envelopes(self.own), peer.id(), now);
             self.wake();

@@ -72,7 +72,9 @@ impl Router {
         self.stuck.requests = self.stuck.requests.saturating_add(1);
         self.stuck.restart(now);
         self.turn = self.turn.wrapping_add(1);
-        if self.stuck.requests >= DOUBT_RELAYS_AFTER && self.stuck.requests.is_power_of_two() {
+        let is_in_doubt =
+            self.stuck.requests >= DOUBT_RELAYS_AFTER && self.stuck.requests.is_power_of_two();
+        if is_in_doubt {
             self.doubts_relays_until = Some(now + DOUBT_RELAYS_FOR);
             self.relay_turn = self.relay_turn.wrapping_add(1);
         }
@@ -85,11 +87,16 @@ impl Router {
         let Some(height) = self.height.filter(|_| is_due) else {
             return;
         };
-        let summary = self
+        let mut summary = self
             .held
             .entry(height)
             .or_default()
             .summary(height, &self.voters[0]);
+        if is_in_doubt {
+            // A busy replica may have dropped a vote that the router holds.
+            summary.votes.clear();
+            summary.sets.clear();
+        }
         for address in self
             .links
             .choose(&self.validators, ASKED_WHEN_STUCK, self.turn)

@@ -11,6 +11,7 @@ use ledger::{
     keys::Signature,
     test_chain::{header, key, keys, validator_set},
     units::Round,
+    validators::VALIDATORS_MAX,
 };
 use replica::message::{CompactBlock, SignedProposal};
 
@@ -229,6 +230,22 @@ fn a_vote_reaches_each_validator_once_and_nobody_else() {
 }
 
 #[test]
+fn a_proposal_with_too_many_signatures_does_not_decode() {
+    let Message::Proposal(signed, mut block) = proposal() else {
+        unreachable!()
+    };
+    let signature = certificate().signatures.remove(0);
+    for (count, fits) in [(VALIDATORS_MAX, true), (VALIDATORS_MAX + 1, false)] {
+        block.parent_certificate = Some(Certificate {
+            signatures: vec![signature; count],
+            ..certificate()
+        });
+        let packet = Packet::Message(Message::Proposal(signed, block.clone()));
+        assert_eq!(Packet::decode(&codec::encode(&packet)).is_ok(), fits);
+    }
+}
+
+#[test]
 fn a_validator_that_is_down_causes_no_relays() {
     let mut routers = Routers::new(&[(1, 2), (1, 3), (2, 3)]);
     routers.broadcast(1, &vote(1, None));
@@ -319,7 +336,7 @@ fn a_second_vote_becomes_known_although_it_delays_nothing() {
 }
 
 #[test]
-fn a_node_with_an_older_peer_gossips_for_all() {
+fn only_the_node_beside_an_older_peer_gossips() {
     let mut routers = Routers::new(&[(1, 5), (2, 5)]);
     routers.add_link(5, 3, None);
     routers.settle();
@@ -433,18 +450,21 @@ fn sentries_ask_only_the_sentry_of_each_validator() {
 }
 
 #[test]
-fn a_stuck_validator_gets_no_second_copy_and_asks_ever_less_often() {
+fn a_stuck_validator_asks_ever_less_often_and_only_rarely_for_votes_that_it_holds() {
     let mut routers = Routers::all_validators();
     routers.broadcast(1, &proposal());
     routers.broadcast(1, &vote(1, None));
-    let mut pauses = Vec::new();
+    let (mut pauses, mut copies) = (Vec::new(), Vec::new());
     for _ in 0..5 {
         let pause = routers.routers[&2].stuck.due.unwrap() - routers.now;
         pauses.push(pause.as_millis());
         routers.wait(pause);
+        copies.push(routers.receivers(&vote(1, None)).len());
     }
     assert_eq!(pauses, [250, 500, 1000, 2000, 2000]);
-    assert_eq!(routers.arrived.len(), 6);
+    assert_eq!(routers.receivers(&proposal()), [2, 3, 4]);
+    assert_eq!(copies[..3], [3; 3]);
+    assert!(copies[3] > 3 && copies[4] == copies[3], "{copies:?}");
 }
 
 #[test]

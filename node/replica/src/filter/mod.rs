@@ -30,7 +30,7 @@ pub const HEIGHTS_BEHIND_MAX: u64 = 64;
 const DIFFERENT_MAX: usize = 2;
 /// Sets of votes that are remembered for one height, which is several hundred rounds. If there are more, the oldest rounds are forgotten.
 const SETS_MAX: usize = 1024;
-/// How long a repeated message is ignored. Validators repeat theirs after five seconds.
+/// How long a repeated message is ignored. Validators repeat theirs after five seconds or more.
 const REPEAT_AFTER_MS: u64 = 1000;
 /// Peers whose hints are remembered. If there are more, all are forgotten.
 const HINTS_MAX: usize = 1024;

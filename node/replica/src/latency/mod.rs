@@ -6,9 +6,9 @@
 //!
 //! # Trust
 //! Honest validators are a quorum, so withheld votes do not stretch a sample beyond their time. A
-//! faulty proposer could stretch it by giving this node its block before the others. So only a
-//! round whose proposal did not arrive in time raises the estimate. If faulty proposers split the
-//! votes of such a round, the rounds of the honest majority lower the estimate again.
+//! faulty proposer can stretch it, by sending its block to some validators earlier than to others.
+//! So the estimate rises only as far as the rounds of proposers with over a third of the power
+//! confirm it, and only in a round whose proposal did not arrive in time.
 
 #[cfg(test)]
 mod tests;
@@ -16,9 +16,11 @@ mod tests;
 use crate::Timeouts;
 use ledger::{
     certificate::{Vote, VoteKind},
-    units::{Height, Round, TimestampMs},
+    hash::Address,
+    units::{Height, Power, Round, TimestampMs},
+    validators::ValidatorSet,
 };
-use std::time::Duration;
+use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
 
 const LATENCY_MAX: Duration = Duration::from_secs(5);
 const SAMPLES_MAX: usize = 5;
@@ -38,6 +40,8 @@ struct MeasuredRound {
 pub(crate) struct QuorumLatency {
     estimate: Duration,
     samples: [Duration; SAMPLES_MAX],
+    /// The sample from the last round of each validator as the proposer.
+    by_proposer: BTreeMap<Address, Duration>,
     round: MeasuredRound,
 }
 
@@ -78,6 +82,7 @@ impl QuorumLatency {
     /// Call this whenever votes may have arrived.
     pub fn observe(
         &mut self,
+        validators: &ValidatorSet,
         has_quorum: impl Fn((Height, Round), VoteKind) -> bool,
         now: TimestampMs,
     ) {
@@ -89,17 +94,38 @@ impl QuorumLatency {
                 self.round.took[index] =
                     Some(Duration::from_millis(now.0.saturating_sub(voted_at.0)));
                 if let [Some(prevotes), Some(precommits)] = self.round.took {
-                    self.add_sample(prevotes.min(precommits).min(LATENCY_MAX));
+                    self.add_sample(prevotes.min(precommits).min(LATENCY_MAX), validators);
                 }
             }
         }
     }
 
-    fn add_sample(&mut self, sample: Duration) {
-        if self.round.has_timed_out && sample > self.estimate {
-            self.estimate = sample;
+    /// The longest time that the round of at least one honest proposer has taken.
+    fn confirmed(&self, validators: &ValidatorSet) -> Duration {
+        let known = validators
+            .iter()
+            .filter_map(|one| Some((*self.by_proposer.get(&one.address)?, one.power.0)));
+        let mut slowest_first = Vec::from_iter(known);
+        slowest_first.sort_by_key(|(took, _)| Reverse(*took));
+        let mut power = 0;
+        let confirmed = slowest_first.into_iter().find(|(_, more)| {
+            power += more;
+            validators.has_correct_validator(Power(power))
+        });
+        confirmed.map_or(Duration::ZERO, |(took, _)| took)
+    }
+
+    fn add_sample(&mut self, sample: Duration, validators: &ValidatorSet) {
+        let (height, round) = self.round.position;
+        let proposer = validators.proposer(height, round).address;
+        self.by_proposer.insert(proposer, sample);
+        self.by_proposer
+            .retain(|address, _| validators.get(address).is_some());
+        let raised = sample.min(self.confirmed(validators));
+        if self.round.has_timed_out && raised > self.estimate {
+            self.estimate = raised;
             // The earlier samples are from a faster network.
-            self.samples = [sample; SAMPLES_MAX];
+            self.samples = [raised; SAMPLES_MAX];
         }
         self.samples.rotate_right(1);
         self.samples[0] = sample;

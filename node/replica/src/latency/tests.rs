@@ -1,9 +1,10 @@
 //! Which rounds change the timeouts.
 
 use super::*;
-use ledger::hash::Address;
+use ledger::test_chain::{keys, validator_set};
 
-/// Runs a round whose prevotes and precommits take these times. Returns the wait for a proposal.
+/// Runs a round whose prevotes and precommits take these times. Seven validators take turns to
+/// propose. Returns the wait for a proposal.
 fn round(latency: &mut QuorumLatency, has_timed_out: bool, took_ms: [u64; 2]) -> u128 {
     let height = latency.round.position.0.next();
     let round = Round(0);
@@ -19,7 +20,11 @@ fn round(latency: &mut QuorumLatency, has_timed_out: bool, took_ms: [u64; 2]) ->
             validator: Address([1; 32]),
         };
         latency.record_own_vote(&vote, TimestampMs(0));
-        latency.observe(|_, _| true, TimestampMs(took_ms));
+        latency.observe(
+            &validator_set(&keys(1, 7)),
+            |_, _| true,
+            TimestampMs(took_ms),
+        );
     }
     latency.timeouts(Timeouts::default()).propose.as_millis()
 }
@@ -27,8 +32,10 @@ fn round(latency: &mut QuorumLatency, has_timed_out: bool, took_ms: [u64; 2]) ->
 #[test]
 fn timeouts_grow_up_to_a_cap_and_shrink_to_the_configured_ones() {
     let latency = &mut QuorumLatency::default();
-    assert_eq!(round(latency, true, [1_500, 1_600]), 4_500);
-    assert_eq!(round(latency, true, [90_000, 90_000]), 15_000);
+    let slow = [(); 3].map(|()| round(latency, true, [1_500, 1_600]));
+    assert_eq!(slow, [500, 500, 4_500]);
+    let slower = [(); 3].map(|()| round(latency, true, [90_000, 90_000]));
+    assert_eq!(slower, [4_500, 4_500, 15_000]);
     let later = Vec::from_iter((0..SAMPLES_MAX).map(|_| round(latency, false, [2, 2])));
     assert_eq!(later, [15_000, 15_000, 500, 500, 500]);
 }
@@ -36,7 +43,19 @@ fn timeouts_grow_up_to_a_cap_and_shrink_to_the_configured_ones() {
 #[test]
 fn a_dead_proposer_a_partition_and_an_early_proposal_raise_nothing() {
     let latency = &mut QuorumLatency::default();
-    assert_eq!(round(latency, true, [20, 20]), 500);
-    assert_eq!(round(latency, true, [60_000, 20]), 500);
-    assert_eq!(round(latency, false, [400, 400]), 500);
+    for _ in 0..7 {
+        assert_eq!(round(latency, true, [20, 20]), 500);
+        assert_eq!(round(latency, true, [60_000, 20]), 500);
+        assert_eq!(round(latency, false, [400, 400]), 500);
+    }
+}
+
+#[test]
+fn faulty_proposers_that_split_the_votes_raise_nothing() {
+    let latency = &mut QuorumLatency::default();
+    for turn in 0..21 {
+        let is_faulty = turn % 7 < 2;
+        let took_ms = if is_faulty { 4_000 } else { 2 };
+        assert_eq!(round(latency, is_faulty, [took_ms; 2]), 500);
+    }
 }

@@ -7,7 +7,7 @@ use super::malachite_context as types;
 use arc_malachitebft_core_types as core;
 use ledger::{
     block::{Block, Header, UnverifiedBlock},
-    certificate::{BlockProposal, Certificate, Vote},
+    certificate::{BlockProposal, Certificate, CommitSignature, Vote},
     codec::{self, CodecError},
     hash::{Address, BlockHash, TxId},
     keys::Signature,
@@ -38,6 +38,13 @@ pub struct CompactBlock {
     /// The transactions' ids, in order.
     pub transactions: Vec<TxId>,
     pub parent_certificate: Option<Certificate>,
+}
+
+impl CompactBlock {
+    pub fn parent_signatures(&self) -> &[CommitSignature] {
+        let certificate = self.parent_certificate.as_ref();
+        certificate.map_or(&[], |certificate| &certificate.signatures)
+    }
 }
 
 impl From<&Block> for CompactBlock {
@@ -87,7 +94,10 @@ impl Message {
     pub fn check_bounds(&self) -> Result<(), CodecError> {
         let bounded = match self {
             Self::Vote(_) => true,
-            Self::Proposal(_, block) => block.transactions.len() <= PROPOSAL_TRANSACTIONS_MAX,
+            Self::Proposal(_, block) => {
+                block.transactions.len() <= PROPOSAL_TRANSACTIONS_MAX
+                    && block.parent_signatures().len() <= ledger::validators::VALIDATORS_MAX
+            }
             Self::Polka(votes) | Self::RoundEnded(votes) | Self::RoundSkipped(votes) => {
                 (1..=2 * ledger::validators::VALIDATORS_MAX).contains(&votes.0.len())
             }

@@ -51,3 +51,28 @@ fn an_adopted_transaction_is_reported_as_that_of_another_node() {
     assert_eq!(report.from_other_nodes, [snapshot_request(0).id()]);
     assert_eq!(report.from_clients, []);
 }
+
+#[test]
+fn a_report_that_a_follower_announces_is_announced_further() {
+    let mut node = Node::start(&test_chain::key(9));
+    let (chain, report) = (genesis(5).chain_id(), node.replica.mempool().report(FIRST));
+    let page = remote::report_of(chain, alice().public_key(), report).sign(&alice());
+    let page = Untrusted::new(page).verify(&chain).unwrap();
+    let arrival = Input::FollowerTransactions {
+        transactions: vec![page.clone()],
+        epoch: Height::GENESIS,
+        forwarding: Forwarding::Adopt,
+    };
+    node.step(arrival, NOW);
+    let announcement = Input::Announced {
+        peer: alice().public_key(),
+        ids: vec![page.id()],
+        is_repeated: true,
+    };
+    node.step(announcement, NOW);
+    node.step(Input::Timer(Timer::Announce), NOW);
+    assert!(node.effects.iter().any(|effect| matches!(
+        effect,
+        Effect::Network(NetworkCommand::Announce(all)) if all[0].1 == page
+    )));
+}

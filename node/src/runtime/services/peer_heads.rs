@@ -10,7 +10,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-/// How far a peer that follows the chain can seem behind. Its status is up to five seconds old.
+/// How far a peer that follows the chain can seem behind. Its status can be seconds old.
 const FOLLOWING_BLOCKS_MAX: u64 = 5_000;
 
 /// The last status of each connected peer.

@@ -33,8 +33,8 @@ CONGESTION_CONTROL = "cubic"
 # bob makes single payments, and carol requests snapshots. `bench` takes the richest.
 BALANCES = {"alice": 10**9, "bob": 10**9, "carol": 10**9, "faucet": 10**15}
 SPACE = "rows"
-# In a large network, a follower does not discover all others at once.
-DISCOVERED_PEERS_MIN = 8
+# A node dials this many peers. It has more only if others choose it.
+DISCOVERED_PEERS_MIN = 16
 ROW_BYTES = 1000
 # The exit code of timeout(1) after it has killed its command.
 KILLED = 137

@@ -127,8 +127,10 @@ impl NodeFigures<'_> {
             page.counters("validator_missed_votes", help, missed);
         }
         let absence = self.absence.absence();
-        let help = "Whether this node knows which validators are absent";
-        page.gauge("absence_known", help, absence.absent_validators.is_some());
+        let help =
+            "Whether this node knows which validators are absent, and how many more may fail";
+        // The alerts rely on the spare power whenever this is 1.
+        page.gauge("absence_known", help, absence.fault_tolerance.is_some());
         let Some(absent) = absence.absent_validators else {
             return;
         };
@@ -221,13 +223,13 @@ impl NodeFigures<'_> {
                 .iter()
                 .map(|(kind, sent)| (label("kind", kind), *sent))
         };
-        let help = "Messages sent on direct streams";
+        let help = "Messages sent to peers";
         page.counters(
             "sent_messages",
             help,
             sent().map(|(kind, (count, _))| (kind, count)),
         );
-        let help = "Bytes sent on direct streams, without framing";
+        let help = "Bytes sent to peers, without framing";
         page.counters(
             "sent_bytes",
             help,

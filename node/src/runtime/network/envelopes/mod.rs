@@ -243,10 +243,16 @@ fn open(
     let forwarder = (!from_validator).then(|| context.network.address_of(gossip.from));
     if let Err(reason) = filter.admit(claimed, contents_cost, forwarder, &state) {
         let from = context.network.key_of(gossip.from);
-        if context
+        let is_requested = context
             .driver
-            .read(|core, _| core.is_source(&from, &origin))
-        {
+            .read(|core, _| core.is_source(&from, &origin));
+        // A relay could repeat one envelope without end, and each copy costs a signature.
+        let is_affordable = || {
+            let cost = self::contents_cost(1, gossip.data.len());
+            let address = context.network.address_of(gossip.from);
+            from == origin || filter.admits_other(address, cost, Instant::now())
+        };
+        if is_requested && is_affordable() {
             skip_requested(context, &gossip, envelope, reason);
         } else {
             dropped(reason);

@@ -46,7 +46,7 @@ pub struct PeerStreams {
     network: Network,
     peers: BTreeMap<PublicKey, ConnectedPeer>,
     writes: BTreeMap<PublicKey, PendingWrite>,
-    /// The encodings of the newest proposals, so that all peers share one copy.
+    /// The encodings of the newest proposals and decided blocks, so that all peers share one copy.
     proposals: VecDeque<(Arc<Packet>, Arc<[u8]>)>,
     /// A message that is gossiped again needs a new edition, or peers would ignore it as known.
     gossiped: HashSet<Hash>,

@@ -29,7 +29,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// How long a validator may be silent. A stalled chain repeats its votes every five seconds.
+/// How long a validator may be silent. A small stalled chain repeats its votes every five seconds.
 const PATIENCE: Duration = Duration::from_secs(8);
 /// How long the answer to the second call may take. It matters only between rare blocks.
 const ANSWER_TIME: Duration = Duration::from_secs(2);
