@@ -185,11 +185,12 @@ impl Simulation {
         }
         let mut answer = self.read_answer(node, wanted)?;
         if let Answer::Data(fetched) = &mut answer {
-            while bytes_of(fetched) > bytes_max
-                && let Fetched::Blocks(blocks) = fetched
-                && blocks.len() > 1
-            {
-                blocks.pop();
+            while bytes_of(fetched) > bytes_max {
+                match fetched {
+                    Fetched::Blocks(blocks) if blocks.len() > 1 => _ = blocks.pop(),
+                    Fetched::Bodies(bodies) if bodies.len() > 1 => _ = bodies.pop(),
+                    _ => break,
+                }
             }
             let core = &mut self.nodes[node].driver.core;
             core.record_answer(&asker, bytes_of(fetched));

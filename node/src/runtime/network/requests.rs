@@ -98,7 +98,8 @@ fn read(
         Request::Status => Response::Status(Box::new(status(services))),
         Request::Blocks { from, max } => blocks(chain, from, max, bytes_wanted).ok()?,
         Request::Bodies { ids } => {
-            Response::Bodies(bodies(chain, &services.pictured, &ids, waiting))
+            let found = bodies(chain, &services.pictured, &ids, waiting, bytes_wanted);
+            Response::Bodies(found)
         }
         Request::Root { height } => Response::Root(node.read(|view| view.root(height)).ok()),
         Request::Manifest { id } => {
@@ -183,6 +184,7 @@ fn bodies(
     pictured: &PicturedBodies,
     ids: &[TxId],
     waiting: Vec<VerifiedTransaction>,
+    bytes_wanted: usize,
 ) -> Vec<Payload> {
     let mut found: BTreeMap<TxId, _> = waiting.into_iter().map(|t| (t.id(), t)).collect();
     let rest: Vec<TxId> = ids
@@ -197,7 +199,7 @@ fn bodies(
     }
     let mut bytes = 0;
     let encode = |transaction: &VerifiedTransaction| {
-        let room = bytes < BODIES_BYTES_MAX;
+        let room = bytes < bytes_wanted.min(BODIES_BYTES_MAX);
         let encoded = room.then(|| codec::encode(transaction.signed()))?;
         bytes += encoded.len();
         Some(encoded.into())
