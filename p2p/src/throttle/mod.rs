@@ -6,6 +6,9 @@
 //! not read until that time. Yamux then holds the sender back. Nobody is disconnected, and answers to
 //! this node's own requests are not delayed. A peer that sends few such messages never pauses, so a
 //! flood does not hold up honest observers, who forward a late envelope now and then.
+//!
+//! A flooding peer is also read slowly between its pauses. Otherwise all that it has queued would
+//! arrive before the first verdict, and hold up the node for longer than a round.
 
 use crate::{layer::Layer, lock};
 use libp2p::{
@@ -49,6 +52,8 @@ struct Debt {
     /// When the peer's own allowance has paid for its messages.
     paid_at: Instant,
     paused_until: Instant,
+    /// The bytes that were read since the last pause. `None` while the peer is within its allowance.
+    flood_bytes: Option<usize>,
 }
 
 impl Throttle {
@@ -65,8 +70,22 @@ impl Throttle {
         let debt = Debt {
             paid_at,
             paused_until: until.min(now + beyond_burst),
+            flood_bytes: (!beyond_burst.is_zero()).then_some(0),
         };
         pauses.peers.insert(peer, debt);
+    }
+
+    /// Limits a flooding peer to the bytes that the shared clock allows.
+    fn record_read(&self, peer: &PeerId, bytes: usize) {
+        let mut pauses = lock(&self.0);
+        if let Some(debt) = pauses.peers.get_mut(peer)
+            && let Some(read) = &mut debt.flood_bytes
+        {
+            let messages = u32::try_from((*read + bytes) / BYTES_PER_MESSAGE).unwrap_or(1);
+            *read = (*read + bytes) % BYTES_PER_MESSAGE;
+            debt.paused_until =
+                debt.paused_until.max(Instant::now()) + PAUSE_PER_MESSAGE * messages;
+        }
     }
 
     pub(crate) fn remove_ended(&self) {
@@ -120,7 +139,9 @@ impl AsyncRead for ThrottledStream {
             let pause = self.pause.insert(Box::pin(sleep_until(until)));
             ready!(pause.as_mut().poll(context));
         }
-        Pin::new(&mut self.stream).poll_read(context, buffer)
+        let bytes = ready!(Pin::new(&mut self.stream).poll_read(context, buffer))?;
+        self.throttle.record_read(&self.peer, bytes);
+        Poll::Ready(Ok(bytes))
     }
 }
 

@@ -61,3 +61,12 @@ async fn a_few_large_messages_pause_their_sender() {
     (0..8).for_each(|_| throttle.count(peer, 1 << 20));
     assert!(time_to_read(&throttle, peer).await > BURST);
 }
+
+#[tokio::test(start_paused = true)]
+async fn what_a_flooding_peer_has_queued_is_read_slowly() {
+    let (throttle, peer) = (Throttle::default(), PeerId::random());
+    throttle.count(peer, 1 << 20);
+    assert_eq!(time_to_read(&throttle, peer).await, Duration::ZERO);
+    throttle.record_read(&peer, 100 * BYTES_PER_MESSAGE);
+    assert_eq!(time_to_read(&throttle, peer).await, PAUSE_PER_MESSAGE * 100);
+}

@@ -191,7 +191,7 @@ fn load_with_followers(followers: usize, seed: u64) -> Result<(), String> {
         .map_err(|violation| violation.to_string())?;
     if !report.is_complete {
         return Err(format!(
-            "with {followers} followers, the load did not finish"
+            "with {followers} followers, the load did not finish: {report:?}"
         ));
     }
     let result = serde_json::json!({

@@ -34,7 +34,8 @@ const REVIEW_EVERY: Duration = Duration::from_secs(2);
 /// A long delay at the smallest window is accepted after this time, and three round trips.
 const FOREIGN_DELAY_AFTER: Duration = Duration::from_millis(600);
 /// A lost packet delays the probes behind it by a round trip, which looks like a queue. So on a
-/// longer route, only the shortest delay of the last probes counts, as in RFC 6817's `FILTER`.
+/// longer route between validators, only the shortest delay of the last probes counts, as in the
+/// `FILTER` of RFC 6817.
 const FILTERED_FROM: Duration = Duration::from_millis(75);
 const RECENT_PROBES: usize = 4;
 /// The weight of earlier probes in the measured rate, for each new one.
@@ -221,7 +222,7 @@ impl Window {
     fn filtered(&mut self, round_trip: Duration, base: Duration) -> Duration {
         self.recent.rotate_right(1);
         self.recent[0] = round_trip;
-        if base < FILTERED_FROM {
+        if base < FILTERED_FROM || !self.is_between_validators {
             return round_trip;
         }
         self.recent.into_iter().fold(round_trip, Duration::min)
@@ -328,6 +329,7 @@ mod tests {
     #[test]
     fn a_retransmission_is_not_taken_for_a_queue() {
         let (mut window, mut now) = (Window::new(Duration::ZERO), Duration::ZERO);
+        window.is_between_validators = true;
         for (number, round_trip_ms) in (0..).zip([100, 210, 210, 100, 210]) {
             window.record_sent(window.step_bytes());
             window.record_probe(number, 0, now);

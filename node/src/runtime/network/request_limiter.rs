@@ -61,7 +61,7 @@ pub struct RequestLimiter {
 fn cost(request: &Request) -> Duration {
     match request {
         Request::Blocks { max, .. } => Duration::from_micros(500 + 50 * u64::from(*max)),
-        Request::Bodies { ids } => Duration::from_micros(500 + ids.len() as u64),
+        Request::Bodies { ids } => Duration::from_micros(500 + 3 * ids.len() as u64),
         Request::Approvals(all) => Duration::from_micros(300 + 2 * all.len() as u64),
         Request::Certificates(all) => Duration::from_micros(300 + all.len() as u64),
         Request::Chunk { .. } => Duration::from_micros(400),
