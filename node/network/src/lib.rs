@@ -38,7 +38,7 @@ pub use packet::{
 pub use router::{PeerLink, Route};
 pub use status::{OwnStatus, STATUS_EVERY};
 
-use answers::AnswerBudget;
+use answers::{AnswerBudget, Released};
 use downloads::Downloads;
 use envelope_sender::EnvelopeSender;
 use ledger::{
@@ -187,12 +187,14 @@ impl NetworkCore {
             NetworkInput::OwnStatus(mut own) => {
                 own.is_behind = self.relay.is_catching_up(own.is_behind, now);
                 let is_saturated = self.sender.is_saturated();
+                self.answers.observe(is_saturated, self.released(now));
                 self.sender.set_behind(own.is_behind);
                 self.relay.set_condition(own.is_behind, is_saturated);
                 self.router.set_saturated(is_saturated);
                 let positions = self.relay.tell_positions(now).into_iter();
                 effects.extend(positions.map(NetworkEffect::Route));
-                let due = self.status.tick(&own);
+                let is_validator = own.validators.get(&self.own).is_some();
+                let due = self.status.tick(&own, is_validator);
                 effects.extend(due.heartbeats.into_iter().map(NetworkEffect::Route));
                 effects.extend(due.requests.into_iter().map(NetworkEffect::RequestStatus));
             }
@@ -426,22 +428,29 @@ impl NetworkCore {
 
     /// How many bytes of blocks or transactions an answer to this peer should have. 0: refuse it.
     pub fn answer_bytes_max(&mut self, peer: &PublicKey, now: Duration) -> u64 {
-        if self.limits_answers_to(peer) {
-            let (released, has_free_slot) = (self.sender.released(), self.sender.has_free_slot());
-            self.answers.bytes_max(released, has_free_slot, now)
-        } else {
-            u64::MAX
-        }
+        let Some(rate) = self.answer_rate(peer, now) else {
+            return u64::MAX;
+        };
+        let (released, has_free_slot) = (self.released(now), self.sender.has_free_slot());
+        self.answers.bytes_max(rate, released, has_free_slot)
     }
 
-    pub fn record_answer(&mut self, peer: &PublicKey, bytes: u64) {
-        if self.limits_answers_to(peer) {
+    pub fn record_answer(&mut self, peer: &PublicKey, bytes: u64, now: Duration) {
+        if self.answer_rate(peer, now).is_some() {
             self.answers.spend(bytes);
         }
     }
 
-    fn limits_answers_to(&self, peer: &PublicKey) -> bool {
-        self.sender.is_saturated() && !self.relay.leads_to_validator(peer)
+    fn answer_rate(&self, peer: &PublicKey, now: Duration) -> Option<u64> {
+        let rate = self.answers.rate(self.sender.is_saturated(), now);
+        rate.filter(|_| !self.relay.leads_to_validator(peer))
+    }
+
+    fn released(&self, now: Duration) -> Released {
+        Released {
+            bytes: self.sender.released(),
+            at: now,
+        }
     }
 
     /// Records the signature of a verified envelope from a direct stream.

@@ -193,7 +193,7 @@ impl Simulation {
                 }
             }
             let core = &mut self.nodes[node].driver.core;
-            core.record_answer(&asker, bytes_of(fetched));
+            core.record_answer(&asker, bytes_of(fetched), now);
         }
         Some(answer)
     }

@@ -43,6 +43,8 @@ const REQUESTS_MAX: usize = 8;
 const SIGNATURES_MAX: usize = 128;
 /// The same while a node is stalled, and no peer claims to be ahead.
 const STALLED_SIGNATURES: usize = 16;
+/// A follower that can ask many other followers polls each validator at most this often.
+const SPARED_TICKS: u64 = 10;
 /// After this many ticks without a block, the chain may only be idle.
 const IDLE_TICKS: u64 = 8;
 /// Requests are then rarer by this factor.
@@ -138,16 +140,19 @@ impl StatusExchange {
         }
     }
 
-    pub fn tick(&mut self, own: &OwnStatus) -> StatusesDue {
+    pub fn tick(&mut self, own: &OwnStatus, is_validator: bool) -> StatusesDue {
         let validators = BTreeSet::from_iter(own.validators.iter().map(|one| one.public_key));
         self.tick += 1;
         let before = std::mem::replace(&mut self.own, own.heartbeat.clone());
         if self.own.height != before.height {
             self.advanced_at = self.tick;
         }
+        let followers = self.peers.keys().filter(|key| !validators.contains(key));
+        let spares_validators =
+            !is_validator && !own.is_starting && followers.count() >= REQUESTS_MAX;
         StatusesDue {
             heartbeats: self.heartbeats(&before, &validators),
-            requests: self.requests(own, &validators),
+            requests: self.requests(own, &validators, spares_validators),
         }
     }
 
@@ -212,7 +217,12 @@ impl StatusExchange {
         }
     }
 
-    fn requests(&mut self, own: &OwnStatus, validators: &BTreeSet<PublicKey>) -> Vec<PublicKey> {
+    fn requests(
+        &mut self,
+        own: &OwnStatus,
+        validators: &BTreeSet<PublicKey>,
+        spares_validators: bool,
+    ) -> Vec<PublicKey> {
         let requests_max = (SIGNATURES_MAX / validators.len()).clamp(1, REQUESTS_MAX);
         let polled_count = self.polled_count(own);
         let is_stalled = self.tick >= self.advanced_at + STALLED_TICKS;
@@ -228,7 +238,10 @@ impl StatusExchange {
                 || peer.claimed > expected_max
                 || peer.evidence != peer.answered_evidence && peer.evidence != self.own.evidence;
             let is_polled = !peer.has_heartbeats && self.tick >= peer.asked_at + HEARTBEAT_TICKS;
-            let is_due = *count < requests_max && (has_news || is_polled || *count < polled_count);
+            let is_spared =
+                spares_validators && is_validator && self.tick < peer.asked_at + SPARED_TICKS;
+            let has_turn = *count < polled_count && !is_spared;
+            let is_due = *count < requests_max && (has_news || is_polled || has_turn);
             let owes_report = !peer.has_heartbeats && self.own.wants_absence && is_validator;
             if is_due || owes_report {
                 *count += 1;

@@ -38,7 +38,7 @@ fn asked(exchange: &mut StatusExchange, height: u64) -> Vec<u8> {
         is_behind: false,
         is_starting: false,
     };
-    let due = exchange.tick(&own);
+    let due = exchange.tick(&own, true);
     due.requests.iter().map(|peer| peer.0[0]).collect()
 }
 
@@ -75,4 +75,22 @@ fn peers_of_earlier_releases_are_all_polled() {
     let exchange = &mut connected(9);
     let all = BTreeSet::from_iter((1..110).flat_map(|height| asked(exchange, height)));
     assert_eq!(all.len(), 100);
+}
+
+#[test]
+fn a_follower_among_followers_rarely_polls_a_validator() {
+    let validators = (0..4).map(|number| Validator::new(PublicKey([number; 32]), Power(1)));
+    let own = OwnStatus {
+        validators: ValidatorSet::new(validators.collect()).unwrap(),
+        heartbeat: Heartbeat::default(),
+        is_behind: true,
+        is_starting: false,
+    };
+    let polls = |is_validator| {
+        let mut exchange = connected(10);
+        let requests =
+            (0..2 * SPARED_TICKS).flat_map(|_| exchange.tick(&own, is_validator).requests);
+        requests.filter(|peer| peer.0[0] == 0).count() as u64
+    };
+    assert_eq!([polls(true), polls(false)], [2 * SPARED_TICKS, 2]);
 }

@@ -75,7 +75,7 @@ pub async fn answer(
             let bytes = parts.iter().map(|part| part.0.len() as u64).sum();
             services
                 .driver
-                .read(|core, _| core.record_answer(&key, bytes));
+                .read(|core, now| core.record_answer(&key, bytes, now));
         }
         reply.send(response);
         Some(())
