@@ -1,21 +1,23 @@
 //! Limits the blocks and transactions that followers may fetch from a saturated node.
 //!
 //! Answers are not paced, so the windows of the validators' links would yield to them. After
-//! saturation the limit rises gradually. If all followers that lag could fetch at once, their
-//! answers would stall the chain, and a stalled chain has no backlog that would limit them again.
+//! saturation, a node with many followers raises the limit gradually. If all that lag could fetch at
+//! once, their answers would stall the chain, and a stalled chain has no backlog to limit them again.
 
 use std::time::Duration;
 
 /// Followers get half a copy of this node's own transactions, and this much more.
 const BYTES_PER_SECOND_MIN: u64 = 8 << 10;
-/// An answer may be larger if its first block is.
-const ANSWER_BYTES: u64 = 64 << 10;
+/// Votes wait 130 ms for so many bytes at 2 Mbit/s. An answer may be larger if its first block is.
+const ANSWER_BYTES: u64 = 32 << 10;
 /// One large block must not shut followers out for long.
 const DEBT_BYTES_MAX: u64 = 4 << 20;
 /// After saturation, followers get one copy of the load at first. That doubles a few times, and
 /// then the limit ends.
 const DOUBLES_EVERY: Duration = Duration::from_secs(4);
 const DOUBLINGS: u32 = 8;
+/// So many followers may catch up at once. A longer limit would make them give up on the blocks.
+const FEW_FOLLOWERS: usize = 16;
 
 /// The bytes of this node's own transactions up to a time.
 #[derive(Clone, Copy, Debug, Default)]
@@ -44,9 +46,9 @@ pub struct AnswerBudget {
 
 impl AnswerBudget {
     /// Call this about once a second.
-    pub fn observe(&mut self, is_saturated: bool, released: Released) {
+    pub fn observe(&mut self, is_saturated: bool, followers: usize, released: Released) {
         let (bytes, passed_ms) = released.since(std::mem::replace(&mut self.observed, released));
-        if is_saturated {
+        if is_saturated && followers > FEW_FOLLOWERS {
             self.saturation = Some((released.at, bytes * 1000 / passed_ms.max(1)));
         }
     }
@@ -88,7 +90,9 @@ mod tests {
         let at = Duration::from_secs(1);
         assert_eq!(budget.rate(false, at), None);
         let bytes = 56 << 10;
-        budget.observe(true, Released { bytes, at });
+        budget.observe(true, FEW_FOLLOWERS, Released::default());
+        assert_eq!(budget.rate(false, at), None);
+        budget.observe(true, FEW_FOLLOWERS + 1, Released { bytes, at });
         let rates = [0, 1, DOUBLINGS].map(|n| budget.rate(false, at + DOUBLES_EVERY * n));
         assert_eq!(rates, [Some(64 << 10), Some(128 << 10), None]);
     }

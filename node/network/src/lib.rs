@@ -187,7 +187,9 @@ impl NetworkCore {
             NetworkInput::OwnStatus(mut own) => {
                 own.is_behind = self.relay.is_catching_up(own.is_behind, now);
                 let is_saturated = self.sender.is_saturated();
-                self.answers.observe(is_saturated, self.released(now));
+                let followers = self.relay.follower_count();
+                self.answers
+                    .observe(is_saturated, followers, self.released(now));
                 self.sender.set_behind(own.is_behind);
                 self.relay.set_condition(own.is_behind, is_saturated);
                 self.router.set_saturated(is_saturated);

@@ -169,7 +169,9 @@ impl Simulation {
         snapshots.add(state.clone(), self.archive.manifest(committed));
         let oldest = snapshots.remove_old(self.now_us);
         if let Some(kept) = self.nodes[node].settings.blocks_kept {
-            self.prune(node, Height(oldest.0.saturating_sub(kept)));
+            // As in a real log, the last block stays. A change that it announces needs the next header.
+            let last = oldest.0.saturating_sub(kept).min(state.height().0 - 1);
+            self.prune(node, Height(last));
         }
     }
 

@@ -33,11 +33,6 @@ const PROBES_MAX: usize = 64;
 const REVIEW_EVERY: Duration = Duration::from_secs(2);
 /// A long delay at the smallest window is accepted after this time, and three round trips.
 const FOREIGN_DELAY_AFTER: Duration = Duration::from_millis(600);
-/// A lost packet delays the probes behind it by a round trip, which looks like a queue. So on a
-/// longer route between validators, only the shortest delay of the last probes counts, as in the
-/// `FILTER` of RFC 6817.
-const FILTERED_FROM: Duration = Duration::from_millis(75);
-const RECENT_PROBES: usize = 4;
 /// The weight of earlier probes in the measured rate, for each new one.
 const RATE_MEMORY: f64 = 15.0 / 16.0;
 
@@ -84,8 +79,6 @@ pub(super) struct Window {
     waits_since: Option<Duration>,
     /// The round trip without queues.
     base: Option<Duration>,
-    /// The round trips of the last probes, the newest first.
-    recent: [Duration; RECENT_PROBES],
     /// When the window last held data back.
     limited_at: Option<Duration>,
     pub is_between_validators: bool,
@@ -109,7 +102,6 @@ impl Window {
             probes: VecDeque::new(),
             waits_since: None,
             base: None,
-            recent: [Duration::MAX; RECENT_PROBES],
             limited_at: None,
             is_between_validators: false,
             delayed: None,
@@ -206,8 +198,7 @@ impl Window {
         self.queued_seconds = self.queued_seconds * RATE_MEMORY + (round_trip - base).as_secs_f64();
 
         let allowed = base + QUEUE_TARGET * (1 + u32::from(is_behind));
-        let current = self.filtered(round_trip, base);
-        let factor = allowed.div_duration_f64(current).clamp(0.5, 2.0);
+        let factor = allowed.div_duration_f64(round_trip).clamp(0.5, 2.0);
         self.is_recovering &= factor >= 1.0;
         let factor = if self.is_recovering { 2.0 } else { factor };
         if factor < 1.0 || self.limited_at >= Some(probe.at) {
@@ -217,15 +208,6 @@ impl Window {
         let shortest = self.period.round_trip_min.get_or_insert(round_trip);
         *shortest = round_trip.min(*shortest);
         Some(probe.offset)
-    }
-
-    fn filtered(&mut self, round_trip: Duration, base: Duration) -> Duration {
-        self.recent.rotate_right(1);
-        self.recent[0] = round_trip;
-        if base < FILTERED_FROM || !self.is_between_validators {
-            return round_trip;
-        }
-        self.recent.into_iter().fold(round_trip, Duration::min)
     }
 
     fn watch_for_foreign_delay(&mut self, round_trip: Duration, now: Duration) {
@@ -324,18 +306,5 @@ mod tests {
         window.acknowledge(0, false, now);
         let sent = send(&mut window, &mut now, Duration::from_millis(200));
         assert!(sent > 1 << 20, "{sent}");
-    }
-
-    #[test]
-    fn a_retransmission_is_not_taken_for_a_queue() {
-        let (mut window, mut now) = (Window::new(Duration::ZERO), Duration::ZERO);
-        window.is_between_validators = true;
-        for (number, round_trip_ms) in (0..).zip([100, 210, 210, 100, 210]) {
-            window.record_sent(window.step_bytes());
-            window.record_probe(number, 0, now);
-            now += Duration::from_millis(round_trip_ms);
-            window.acknowledge(number, false, now);
-        }
-        assert_eq!(window.bytes(), BYTES_AT_FIRST);
     }
 }

@@ -269,6 +269,13 @@ impl Relay {
         validators.is_quorum(Power(powers.sum()))
     }
 
+    pub fn follower_count(&self) -> usize {
+        self.peers
+            .values()
+            .filter(|peer| !peer.is_validator)
+            .count()
+    }
+
     /// Whether a peer is a validator, or passes votes on to one.
     pub fn leads_to_validator(&self, peer: &PublicKey) -> bool {
         let mut peer = self.peers.get(peer).into_iter();
