@@ -47,13 +47,13 @@ class Signer:
 
 
 @contextmanager
-def as_validator(world: World, key_file: Path, nodes: list[Node]) -> Iterator[None]:
+def as_validator(world: World, key_file: Path, nodes: list[Node], *options: str) -> Iterator[None]:
     """The nodes have been started, and are ended afterwards."""
     key = SecretKey.load(key_file)
     for node in nodes if world.chain.state.access.is_private else ():
         admit(world, node)
     wait(Promise.LIVE, "the guests follow the chain", lambda: all(node.ready_height() for node in nodes))
-    govern(world, "validator", "add", key.public_key_bech32)
+    govern(world, "validator", "add", key.public_key_bech32, *options)
     yield
     heal_all(world)
     if not world.has_quorum():
@@ -115,7 +115,8 @@ def vote_behind_sentries(world: World) -> None:
     guests = [*sentries, hidden]
     for node in guests:
         net.start(node)
-    with as_validator(world, folder / "key", guests):
+    # The command cannot see that a node behind sentries runs.
+    with as_validator(world, folder / "key", guests, "--force"):
         wait(Promise.LIVE, f"{hidden.name} votes", lambda: is_active(hidden))
         if world.has_quorum() and len(world.running()) > 2 and random.random() < 0.7:
             net.pause(random.choice(world.running()))
