@@ -8,7 +8,7 @@ use std::time::Duration;
 
 /// Followers get half a copy of this node's own transactions, and this much more.
 const BYTES_PER_SECOND_MIN: u64 = 8 << 10;
-/// Votes wait 130 ms for so many bytes at 2 Mbit/s. An answer may be larger if its first block is.
+/// The size of one answer, which takes 130 ms at 2 Mbit/s. A larger first block is sent whole.
 const ANSWER_BYTES: u64 = 32 << 10;
 /// One large block must not shut followers out for long.
 const DEBT_BYTES_MAX: u64 = 4 << 20;
@@ -16,7 +16,8 @@ const DEBT_BYTES_MAX: u64 = 4 << 20;
 /// then the limit ends.
 const DOUBLES_EVERY: Duration = Duration::from_secs(4);
 const DOUBLINGS: u32 = 8;
-/// So many followers may catch up at once. A longer limit would make them give up on the blocks.
+/// With at most this many followers, the limit ends with the saturation. Otherwise a follower that
+/// reaches only validators could wait so long for a block that it fetches a snapshot instead.
 const FEW_FOLLOWERS: usize = 16;
 
 /// The bytes of this node's own transactions up to a time.

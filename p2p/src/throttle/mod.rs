@@ -75,7 +75,7 @@ impl Throttle {
         pauses.peers.insert(peer, debt);
     }
 
-    /// Limits a flooding peer to the bytes that the shared clock allows.
+    /// Pauses a flooding peer for [`PAUSE_PER_MESSAGE`] after each [`BYTES_PER_MESSAGE`].
     fn record_read(&self, peer: &PeerId, bytes: usize) {
         let mut pauses = lock(&self.0);
         if let Some(debt) = pauses.peers.get_mut(peer)
