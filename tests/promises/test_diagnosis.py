@@ -116,6 +116,13 @@ class Networks(Remedies):
             self.assert_has(roots["certificate"], root=roots["root"], height=roots["height"])
             self.assertGreaterEqual(len(set(roots["certificate"]["signers"]) & set("abcd")), 3, roots)
 
+        def attested(command):
+            verdicts = [other["verdict"] for other in program(f"{command} --dir a")["others"]]
+            return [(one["result"], one.get("evidence")) for one in verdicts] == [("agrees", "attestation")] * 3
+
+        program("snapshot take --dir a")
+        eventually("their attestations agree", lambda: attested("verify roots") and attested("status"))
+
         # A paused validator stays connected, like one whose host has lost power.
         with net.paused("d"):
             self.assert_fails("status --wait 2 --dir a", 1, "unhealthy")

@@ -3,6 +3,7 @@
 Delays and rates are only checked as lower bounds, which no slow machine can break.
 """
 
+import re
 import shutil
 import time
 from functools import partial
@@ -135,6 +136,18 @@ class BreakableTestnet(Scene):
         self.assertFalse(status["agreement"]["agree"])
         self.assertEqual(status["faults"], [{"kind": "diverged", "node": "node2", "account": changed["account"]}])
         self.assertNotIn("inspect", [remedy["kind"] for remedy in status["remedies"]])
+        self.assertIn("has diverged", status["nodes"][2]["problems"][0])
+        doctor = program("doctor", 1)
+        self.assertEqual([check["what"] for check in doctor["checks"] if not check["ok"]], ["node2: state root"])
+        for judged in (roots["nodes"], status["nodes"], doctor["checks"]):
+            results = [one["verdict"]["result"] for one in judged if "verdict" in one]
+            self.assertEqual(results, ["agrees", "agrees", "differs", "agrees"])
+        for command in ("status", "doctor"):
+            text = program.execute(command).stdout.decode()
+            self.assertEqual(re.findall(r"node\d", text)[0], "node2", text)
+            self.assertEqual(re.findall(r"REMEDY  (\w+)", text), ["node2"], text)
+        advice = program("doctor --dir testnet/node0", 1)["remedies"][0]
+        self.assertIn("node2", program(advice["command"].removeprefix("tintype "), 4)["error"]["message"])
         self.assertNotIn("1 more validator may fail", text_of(program, "testnet status"))
         program(status["remedies"][0]["command"].removeprefix("tintype "))
         self.wait_until_committed(paid)

@@ -149,4 +149,4 @@ class Joining(unittest.TestCase):
         program("testnet add --space generated")
         program("tx transfer alice bob 5")
         text = program.execute("verify roots").stdout.decode()
-        self.assertRegex(text, r"(?s)all nodes agree.*node1 .* agrees at height")
+        self.assertRegex(text, r"(?s)all nodes agree.*node1 .* agrees at \d")

@@ -212,7 +212,7 @@ man pages
 """
 
 PATHS = """
-/health /ready /v1/nodes
+/health /ready /v1/nodes /v1/attestations
 /v1/status /v1/genesis /v1/network /v1/charts /v1/validators?proof=true /v1/parameters?proof=true
 /v1/accounts?proof=true /v1/accounts/{alice[address]}?proof=true /v1/accounts/{alice[address]}/transactions
 /v1/spaces?proof=true /v1/spaces/notes?proof=true /v1/spaces/notes/records?proof=true /v1/spaces/notes/transactions

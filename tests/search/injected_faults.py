@@ -102,5 +102,8 @@ def diverge(world: World) -> None:
     code, roots = command(world.program, "verify", "roots", "--dir", world.net.home)
     found = [one["name"] for one in roots.get("nodes", ()) if one["diverged"]]
     expect(code == 4 and found == [node.name], Promise.FAULT, f"`verify roots` misses {node.name}: {roots}")
+    for report in (roots, command(world.program, "status", "--dir", world.net.home)[1]):
+        blamed = [one["name"] for one in report["nodes"] + report["others"] if one["verdict"]["result"] == "differs"]
+        expect(blamed == [node.name], Promise.FAULT, f"{node.name} has diverged, but the verdicts blame {blamed}")
     carry_on(world)
     recover(Operator(world), world.chain.height)

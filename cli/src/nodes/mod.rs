@@ -3,13 +3,14 @@
 //!
 //! `--dir` can be a testnet, the folder of one node, or a folder that has only `remotes.json`.
 //! [`Selection`] resolves names in it, `choice` picks among the nodes, `readers` orders them for a
-//! read, and [`status`] and [`roots`] compare them.
+//! read, and [`status`] and [`roots`] report their [`agreement`].
 //!
 //! # Trust
 //! Only the client of a node whose folder is here has that node's API token, and it sends to the
 //! address in the folder's `run.json`. No URL that a user types or stores gets that token, only its
 //! own [`credentials`].
 
+pub mod agreement;
 mod choice;
 pub mod context;
 pub mod credentials;
@@ -35,9 +36,13 @@ use crate::{
     failure::{Exit, Failure, Result},
     testnet::{Member, Testnet, not_running},
 };
+use agreement::{AnsweringNode, ComparisonRole, NodeToCompare};
 use client::{Client, api::StatusDocument, is_node_address, paths};
 use found::{FoundNode, FoundNodes};
-use ledger::{hash::ChainId, text::secrets::concealed};
+use ledger::{
+    hash::ChainId,
+    text::secrets::{concealed, without_passwords},
+};
 use node::config::{ConfigError, NodeDir, REMOTES_MAX, Remote, read_remotes, remotes_file};
 use std::{
     path::{Path, PathBuf},
@@ -88,6 +93,33 @@ impl KnownNode {
         self.found()
             .map_or(Ok(()), |found| found.check_identity(&answer))?;
         Ok(answer)
+    }
+
+    fn answer(&self, limit: Duration) -> Result<AnsweringNode> {
+        let client = self.client()?;
+        let document = self.status(&client, limit)?;
+        Ok(AnsweringNode {
+            client,
+            limit,
+            document,
+        })
+    }
+
+    /// Describes a node that has not answered. `dir` is the folder that knows it.
+    fn silent(&self, dir: &Path, why: String, role: ComparisonRole) -> NodeToCompare {
+        let key = match self {
+            Self::OfTestnet(member) | Self::Own(member) => member.dir.validator_key().ok(),
+            Self::Found(found) => found.listed.validator,
+            Self::Remote(client) => (read_remotes(dir).into_iter().flatten())
+                .find(|remote| remote.name == client.name())
+                .and_then(|remote| remote.public_key),
+        };
+        NodeToCompare {
+            name: without_passwords(self.name()),
+            key,
+            answer: Err(why),
+            role,
+        }
     }
 
     /// # Errors

@@ -1,12 +1,16 @@
-//! Asks the nodes that decide no exit code, and compares each with one that does.
+//! Adds the further validators and members to a comparison. A command does not need their answers.
 
-use super::{KnownNode, Selection, ask_all};
-use crate::{
-    failure::{Failure, Result},
-    output::table::{or_dash, table},
+use super::{
+    KnownNode, Selection,
+    agreement::{
+        self, ComparisonOptions, ComparisonRole, JudgedNode, NodeToCompare, NodeVerdict,
+        RootComparison,
+    },
+    ask_all, other_chain_text,
 };
-use client::{Client, api, paths};
-use ledger::{keys::PublicKey, units::Height};
+use crate::output::table::{or_dash, table};
+use client::api::{self, ListedNode};
+use ledger::{hash::ChainId, keys::PublicKey, units::Height};
 use node::config::REMOTES_MAX;
 use serde::Serialize;
 use std::time::Duration;
@@ -28,14 +32,33 @@ pub struct OtherNode {
     pub agrees: Option<bool>,
     /// Why it has no height.
     pub why: Option<String>,
+    pub verdict: NodeVerdict,
+    #[serde(skip)]
+    pub validator_key: Option<PublicKey>,
 }
 
 impl OtherNode {
-    /// Returns a validator that was found and votes, but whose API cannot be used. It signs its
-    /// roots, so the other nodes would report a difference.
+    fn new(listed: &ListedNode, judged: &JudgedNode) -> Self {
+        let (answer, verdict) = (judged.node.answer.as_ref(), judged.verdict.clone());
+        Self {
+            name: judged.node.name.clone(),
+            node_key: listed.node_key,
+            validator: listed.validator.is_some(),
+            connected: listed.connected,
+            http: listed.http.clone(),
+            height: answer.ok().map(|answer| answer.document.status.height),
+            agrees: verdict.result.compared().map(|_| verdict.agrees()),
+            why: answer.err().cloned(),
+            verdict,
+            validator_key: listed.validator,
+        }
+    }
+
+    /// Returns a validator that was found and votes, but whose API cannot be used.
     pub(super) fn if_hidden(
         node: &KnownNode,
-        failure: &Failure,
+        judged: &JudgedNode,
+        selection: &Selection,
         absence: &api::Absence,
         is_own_running: bool,
     ) -> Option<Self> {
@@ -47,28 +70,19 @@ impl OtherNode {
                 .all(|one| Some(one.public_key) != listed.validator),
             None => is_own_running && (listed.connected || listed.p2p.is_empty()),
         };
-        Self::unasked(node, failure.message.clone()).filter(|_| votes && !listed.missing)
-    }
-
-    /// `None` for a node that is configured.
-    pub(super) fn unasked(node: &KnownNode, why: String) -> Option<Self> {
-        let listed = &node.found()?.listed;
-        Some(Self {
-            name: node.name().to_owned(),
-            node_key: listed.node_key,
-            validator: listed.validator.is_some(),
-            connected: listed.connected,
-            http: listed.http.clone(),
-            height: None,
-            agrees: None,
-            why: Some(why),
-        })
+        let is_hidden = judged.node.answer.is_err()
+            && judged.node.role != ComparisonRole::Skipped
+            && !selection.is_given
+            && votes
+            && !listed.missing
+            && !has_just_left(node, selection);
+        is_hidden.then(|| Self::new(listed, judged))
     }
 }
 
 /// Whether the folder's node has lost its connection to a found node since it last wrote
 /// `nodes.json`, which it does once a second.
-pub(super) fn has_just_left(node: &KnownNode, selection: &Selection) -> bool {
+fn has_just_left(node: &KnownNode, selection: &Selection) -> bool {
     let Some(found) = node.found().filter(|found| found.listed.connected) else {
         return false;
     };
@@ -81,52 +95,52 @@ pub(super) fn has_just_left(node: &KnownNode, selection: &Selection) -> bool {
     listed.any(|one| one.node_key == found.listed.node_key && !one.connected)
 }
 
-/// `reference` is a node with its height.
-pub(super) fn ask(nodes: &[KnownNode], reference: Option<(&Client, Height)>) -> Vec<OtherNode> {
-    let (asked, rest) = nodes.split_at(nodes.len().min(REMOTES_MAX));
-    let answers = ask_all(asked, |node| match compare(node, reference) {
-        Ok((height, agrees)) => Some(OtherNode {
-            height: Some(height),
-            agrees,
-            why: None,
-            ..OtherNode::unasked(node, String::new())?
-        }),
-        Err(failure) => OtherNode::unasked(node, failure.message),
-    });
-    let rest = rest
-        .iter()
-        .map(|node| OtherNode::unasked(node, "not asked; name it with --node".into()));
-    answers.into_iter().chain(rest).flatten().collect()
-}
+/// Compares the `selected` nodes and all others. The comparison lists only the former.
+pub(super) fn compare_all(
+    selection: &Selection,
+    selected: Vec<NodeToCompare>,
+    chain: Option<ChainId>,
+    options: ComparisonOptions<'_>,
+) -> (RootComparison, Vec<OtherNode>) {
+    let silent =
+        |node: &KnownNode, why: String| node.silent(&selection.dir, why, ComparisonRole::Other);
+    let ask = |node: &KnownNode| {
+        let answer = node.answer(TIMEOUT).map_err(|failure| failure.message)?;
+        let found = answer.document.status.chain_id;
+        match chain {
+            Some(expected) if found != expected => Err(other_chain_text(found, expected)),
+            _ => Ok(answer),
+        }
+    };
+    let (asked, rest) = selection
+        .others
+        .split_at(selection.others.len().min(REMOTES_MAX));
+    let selected_count = selected.len();
+    let mut nodes = selected;
+    // The key comes from the folder, so a member cannot answer in the name of a validator.
+    nodes.extend(ask_all(asked, |node| NodeToCompare {
+        answer: ask(node),
+        ..silent(node, String::new())
+    }));
+    nodes.extend(
+        rest.iter()
+            .map(|node| silent(node, "not asked; name it with --node".into())),
+    );
 
-fn compare(
-    node: &KnownNode,
-    reference: Option<(&Client, Height)>,
-) -> Result<(Height, Option<bool>)> {
-    let client = node.client()?;
-    let own = node.status(&client, TIMEOUT)?.status.height;
-    let agrees = reference.and_then(|(reference, height)| {
-        let at = |height: Height| {
-            let root = |node: &Client| {
-                Some(
-                    node.get_within::<api::Root>(&paths::root(&height), TIMEOUT)
-                        .ok()?
-                        .root,
-                )
-            };
-            Some(root(&client)? == root(reference)?)
-        };
-        at(own).or_else(|| at(height))
-    });
-    Ok((own, agrees))
+    let mut comparison = agreement::compare(nodes, options);
+    let judged = comparison.nodes.split_off(selected_count);
+    let found = selection.others.iter().filter_map(KnownNode::found);
+    let listed = found.map(|found| &found.listed).chain(&comparison.added);
+    let others = listed
+        .zip(&judged)
+        .map(|(listed, judged)| OtherNode::new(listed, judged))
+        .collect();
+    (comparison, others)
 }
 
 /// The table that follows that of the other nodes. Empty if there are none.
 pub fn text(others: &[OtherNode]) -> String {
     let row = |node: &OtherNode| {
-        let verdict = node
-            .agrees
-            .map(|agrees| if agrees { "agrees" } else { "DISAGREES" });
         vec![
             node.name.clone(),
             if node.validator {
@@ -137,14 +151,16 @@ pub fn text(others: &[OtherNode]) -> String {
             .to_owned(),
             if node.connected { "yes" } else { "no" }.to_owned(),
             or_dash(node.height),
-            or_dash(verdict.or(node.why.as_deref())),
+            format!("{} ({})", node.verdict.summary(), node.verdict.evidence()),
         ]
     };
+    let mut sorted = Vec::from_iter(others);
+    sorted.sort_by_key(|node| node.verdict.rank());
     match others {
         [] => String::new(),
-        all => table(
+        _ => table(
             &["OTHER-NODE", "ROLE", "CONNECTED", "HEIGHT", "AGREEMENT"],
-            &Vec::from_iter(all.iter().map(row)),
+            &Vec::from_iter(sorted.into_iter().map(row)),
         ),
     }
 }

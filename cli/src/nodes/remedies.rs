@@ -204,6 +204,12 @@ impl NodePlace {
             Kind::AcceptHole => format!("rm {dir}/hole.json"),
             Kind::ClearEvidence => format!("mv {dir}/evidence {dir}/evidence-\"$(date +%s)\""),
             Kind::Inspect | Kind::Unknown => format!("tintype doctor --dir {dir}"),
+            Kind::FindDiverged => match self {
+                Self::Testnet(home, _) => {
+                    format!("tintype verify roots --dir {}", quoted_path(home))
+                }
+                _ => format!("tintype verify roots --dir {dir}"),
+            },
             Kind::AddMember => {
                 let add = format!("tintype tx member add {}", remedy.key?.to_bech32());
                 match self {
@@ -338,7 +344,10 @@ pub fn merged(all: impl Iterator<Item = Advice>) -> Vec<Advice> {
     let subject = |advice: &Advice| (advice.remedy.kind, advice.remedy.key);
     all.dedup_by(|next, first| {
         let is_for_all = first.host == "validators"
-            || matches!(first.remedy.kind, Kind::Heal | Kind::WaitForTime);
+            || matches!(
+                first.remedy.kind,
+                Kind::FindDiverged | Kind::Heal | Kind::WaitForTime
+            );
         next == first || is_for_all && subject(next) == subject(first)
     });
     all
@@ -355,7 +364,12 @@ pub fn lines(all: &[Advice]) -> Vec<String> {
         head.into_iter()
             .chain(lines.map(|line| format!("        {line}")))
     };
-    all.iter().flat_map(of).collect()
+    // A resync is for after a restart that has not helped.
+    let restarts = |node: &str| {
+        (all.iter()).any(|other| other.node == node && other.remedy.kind == Kind::Restart)
+    };
+    let is_due = |advice: &&Advice| advice.remedy.kind != Kind::Resync || !restarts(&advice.node);
+    all.iter().filter(is_due).flat_map(of).collect()
 }
 
 /// The shell words for the folders of a node's old chain and its restored one.

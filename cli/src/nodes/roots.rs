@@ -1,21 +1,25 @@
 //! The state roots of several nodes at one height, and whether they agree.
 
 use super::{
-    KnownNode, REMOTE_TIMEOUT, Selection, ask_all, chain_of, none_answers, other_chain_text,
+    KnownNode, REMOTE_TIMEOUT, Selection,
+    agreement::{
+        self, AnsweringNode, Certifier, ComparisonOptions, ComparisonRole, JudgedNode,
+        NodeToCompare, NodeVerdict, RootComparison, RootVerdict, UnknownReason, text::NamedVerdict,
+    },
+    ask_all, chain_of, none_answers, other_chain_text,
     others::{self, OtherNode},
 };
 use crate::{
     failure::{Failure, Result},
     testnet::process::{ProcessState, process_state},
 };
-use client::{Client, api, paths};
+use client::Client;
 use ledger::{
-    hash::{ChainId, StateRoot},
+    hash::{Address, ChainId, StateRoot},
     text::secrets::without_passwords,
     units::Height,
 };
 use serde::Serialize;
-use std::collections::BTreeSet;
 
 #[derive(Clone, Debug, Serialize)]
 pub struct Roots {
@@ -28,12 +32,17 @@ pub struct Roots {
     pub missing: Vec<String>,
     /// Nodes that are not running, did not respond or run another chain.
     pub left_out: Vec<LeftOutNode>,
-    /// Nodes that have a state, but no height in common with the others.
+    /// Nodes that answer, but lack a state, a valid certificate or a height in common with the others.
     pub not_compared: Vec<String>,
-    /// The further validators and members, which decide no exit code.
+    /// The further validators and members, which need not answer.
     pub others: Vec<OtherNode>,
-    /// Set if only one node answers, and is compared with this instead.
+    /// `None` if there is nothing to trust, or no node has a valid one for this height.
     pub certificate: Option<CertifiedRoot>,
+    /// Describes a false certificate, or two valid ones for one height.
+    pub certificate_fault: Option<String>,
+    /// Whether there is a genesis or a block to verify certificates with.
+    #[serde(skip)]
+    pub has_trust: bool,
 }
 
 /// A state root that a quorum has signed.
@@ -43,13 +52,22 @@ pub struct CertifiedRoot {
     pub root: StateRoot,
     /// The names of the validators whose signatures the certificate contains.
     pub signers: Vec<String>,
+    #[serde(skip)]
+    pub signer_addresses: Vec<Address>,
 }
 
 impl Roots {
-    /// The names of the nodes that have this height.
-    pub fn with_root(&self) -> BTreeSet<&str> {
-        let nodes = self.nodes.iter().filter(|node| node.root.is_some());
-        nodes.map(|node| node.name.as_str()).collect()
+    /// The verdicts on all nodes, whether they answer or not.
+    pub fn verdicts(&self) -> Vec<NamedVerdict<'_>> {
+        let nodes = self.nodes.iter().map(|node| (&*node.name, &node.verdict));
+        nodes
+            .chain(
+                self.left_out
+                    .iter()
+                    .map(|node| (&*node.name, &node.verdict)),
+            )
+            .chain(self.others.iter().map(|node| (&*node.name, &node.verdict)))
+            .collect()
     }
 
     /// The number of nodes that have this height. One with two URLs counts once.
@@ -70,10 +88,11 @@ pub struct NodeRoot {
     pub agrees_at: Option<RootAt>,
     /// The node's newest height.
     pub latest: Height,
-    /// Whether the node has halted because its state at this height differs from the certified one.
+    /// Whether the node has halted because its state up to this height differs from the certified one.
     pub diverged: bool,
     /// An earlier node of the list that reports the same name and key.
     pub same_as: Option<String>,
+    pub verdict: NodeVerdict,
 }
 
 #[derive(Clone, Copy, Debug, Serialize)]
@@ -87,25 +106,22 @@ pub struct RootAt {
 pub struct LeftOutNode {
     pub name: String,
     pub why: String,
+    pub verdict: NodeVerdict,
     #[serde(skip)]
     pub has_other_chain: bool,
 }
 
 /// [`compare`] for the nodes of a selection. It names those that it leaves out.
-pub fn compare_nodes(selection: &Selection, height: Option<Height>) -> Result<Roots> {
-    let answers = ask_all(&selection.nodes, |node| {
-        let client = node.client()?;
-        node.status(&client, REMOTE_TIMEOUT)
-            .map(|answer| (client, answer))
-    });
-    let own_absence = answers
-        .first()
-        .and_then(|own| Some(own.as_ref().ok()?.1.absence.clone()));
-    let mut hidden = Vec::new();
+pub fn compare_nodes(
+    selection: &Selection,
+    height: Option<Height>,
+    certifier: Option<&Certifier>,
+) -> Result<Roots> {
+    let answers = ask_all(&selection.nodes, |node| node.answer(REMOTE_TIMEOUT));
     let found: Vec<ChainId> = answers
         .iter()
         .flatten()
-        .map(|(_, answer)| answer.status.chain_id)
+        .map(|answer| answer.document.status.chain_id)
         .collect();
     let own = selection.has_remotes().then(|| chain_of(&selection.dir));
     let Some(chain) = selection.expected_chain(own.transpose()?.flatten(), &found) else {
@@ -115,202 +131,189 @@ pub fn compare_nodes(selection: &Selection, height: Option<Height>) -> Result<Ro
             false => selection.none_running(),
         });
     };
-    let (mut answering, mut left_out, mut failures) = (Vec::new(), Vec::new(), Vec::new());
-    for (node, answer) in selection.nodes.iter().zip(answers) {
-        let name = without_passwords(node.name());
-        if let (Err(failure), Some(absence)) = (&answer, &own_absence)
-            && !selection.is_given
-            && !others::has_just_left(node, selection)
-            && let Some(other) = OtherNode::if_hidden(node, failure, absence, true)
-        {
-            hidden.push(other);
-            continue;
-        }
-        let (why, failure) = match answer.map(|(client, answer)| (client, with_node_key(answer))) {
-            Ok((client, status)) if status.chain_id == chain => {
-                answering.push((client, status));
-                continue;
-            }
-            Ok((_, status)) => {
-                let why = other_chain_text(status.chain_id, chain);
-                let failure = Failure::failed("other_chain", format!("{name} {why}"));
-                (why, failure)
-            }
-            Err(failure) => (why_silent(node, &failure), failure),
-        };
-        left_out.push(LeftOutNode {
-            name,
-            why,
-            has_other_chain: failure.code == "other_chain",
-        });
-        failures.push(failure);
-    }
-    if answering.is_empty() {
-        return Err(none_answers(&failures));
-    }
-    let roots = compare_answering(&answering, height)?;
-    let reference = answering
+    let own_absence = answers
         .first()
-        .map(|(client, status)| (client, status.height));
-    Ok(Roots {
-        others: [hidden, others::ask(&selection.others, reference)].concat(),
-        missing: left_out.iter().map(|node| node.name.clone()).collect(),
-        left_out,
-        ..roots
-    })
-}
-
-fn why_silent(node: &KnownNode, failure: &Failure) -> String {
-    match node.member().map(process_state) {
-        Some(ProcessState::Stopped) => "stopped".into(),
-        Some(ProcessState::Paused) => "paused".into(),
-        Some(ProcessState::Running) => "not responding".into(),
-        None => without_passwords(&failure.message),
+        .and_then(|own| Some(own.as_ref().ok()?.document.absence.clone()));
+    let (nodes, failures): (Vec<_>, Vec<_>) = (selection.nodes.iter().zip(answers))
+        .map(|(node, answer)| to_compare(selection, node, answer, chain))
+        .unzip();
+    if failures.iter().all(Option::is_some) {
+        return Err(none_answers(&Vec::from_iter(
+            failures.into_iter().flatten(),
+        )));
     }
+    let options = ComparisonOptions {
+        certifier,
+        height,
+        prefers_common_height: true,
+        adds_validators: !selection.is_given,
+    };
+    let (comparison, others) = others::compare_all(selection, nodes, Some(chain), options);
+    let mut roots = report(&comparison, height.is_some())?;
+    for ((known, judged), failure) in selection.nodes.iter().zip(&comparison.nodes).zip(failures) {
+        let hidden = |absence| OtherNode::if_hidden(known, judged, selection, absence, true);
+        if let Some(other) = own_absence.as_ref().and_then(hidden) {
+            roots.others.push(other);
+        } else if let (Err(why), Some(failure)) = (&judged.node.answer, failure) {
+            roots.missing.push(judged.node.name.clone());
+            roots.left_out.push(LeftOutNode {
+                name: judged.node.name.clone(),
+                why: why.clone(),
+                verdict: judged.verdict.clone(),
+                has_other_chain: failure.code == "other_chain",
+            });
+        }
+    }
+    roots.others.extend(others);
+    Ok(roots)
 }
 
-/// Compares the state roots at `height`, or else at the newest height of each node. Then it returns
-/// a height at which they differ, or the one that most have. Nodes that do not respond are skipped.
+/// Also returns the error of a node whose answer cannot be used.
+fn to_compare(
+    selection: &Selection,
+    node: &KnownNode,
+    answer: Result<AnsweringNode>,
+    chain: ChainId,
+) -> (NodeToCompare, Option<Failure>) {
+    use ComparisonRole::{Selected, Skipped};
+    let (why, role, failure) = match answer {
+        Ok(answer) if answer.document.status.chain_id == chain => {
+            return (NodeToCompare::answering(answer, Selected), None);
+        }
+        Ok(answer) => {
+            let why = other_chain_text(answer.document.status.chain_id, chain);
+            let message = format!("{} {why}", without_passwords(node.name()));
+            (why, Skipped, Failure::failed("other_chain", message))
+        }
+        Err(failure) => match node.member().map(process_state) {
+            Some(ProcessState::Stopped) => ("stopped".into(), Skipped, failure),
+            Some(ProcessState::Paused) => ("paused".into(), Skipped, failure),
+            Some(ProcessState::Running) => ("not responding".into(), Selected, failure),
+            None => (without_passwords(&failure.message), Selected, failure),
+        },
+    };
+    (node.silent(&selection.dir, why, role), Some(failure))
+}
+
+/// Compares the nodes with each other, at `height` or else at the newest height of each. It checks
+/// no certificate, and skips nodes that do not respond.
 ///
 /// # Errors
 /// Exit code 5 if no node responds, 3 if none has the height.
 pub fn compare(clients: &[Client], height: Option<Height>) -> Result<Roots> {
-    let answers = ask_all(clients, answer_of);
-    let answering: Vec<_> = answers.iter().flatten().cloned().collect();
-    if answering.is_empty() {
+    let answers = ask_all(clients, |client| {
+        KnownNode::Remote(client.clone()).answer(REMOTE_TIMEOUT)
+    });
+    if answers.iter().all(Result::is_err) {
         let failures: Vec<Failure> = answers.into_iter().filter_map(Result::err).collect();
         return Err(none_answers(&failures));
     }
-    compare_answering(&answering, height)
-}
-
-fn answer_of(client: &Client) -> Result<(Client, api::Status)> {
-    let answer = client.get_within(paths::STATUS, REMOTE_TIMEOUT)?;
-    Ok((client.clone(), with_node_key(answer)))
-}
-
-/// The two nodes of a signer have one validator's key, and are still two.
-fn with_node_key(answer: api::StatusDocument) -> api::Status {
-    api::Status {
-        public_key: answer.node_key(),
-        ..answer.status
-    }
-}
-
-fn compare_answering(nodes: &[(Client, api::Status)], height: Option<Height>) -> Result<Roots> {
-    if let Some(height) = height {
-        return compare_at(nodes, height);
-    }
-    let has_state = |status: &api::Status| status.spaces.is_empty() && status.state_root.is_some();
-    let full = || nodes.iter().filter(|(_, status)| has_state(status));
-    // A node that follows some spaces has only the heights of snapshots.
-    let with_root = nodes
-        .iter()
-        .filter(|(_, status)| status.state_root.is_some());
-    let mut heights: BTreeSet<Height> = with_root.map(|(_, status)| status.height).collect();
-    // A diverged node halts before it commits the height at which its root differs.
-    let diverged = nodes.iter().filter(|(_, status)| status.alarm.is_some());
-    heights.extend(diverged.filter_map(|(_, status)| status.disputed));
-    // A node may have pruned its height, or stopped, since its status.
-    let all: Vec<Roots> = heights
+    let nodes = answers
         .into_iter()
-        .flat_map(|h| compare_at(nodes, h))
-        .collect();
-    let shown = all
-        .iter()
-        .filter(|roots| !roots.agree || full().any(|(_, status)| status.height == roots.height))
-        .max_by_key(|roots| (!roots.agree, roots.with_root().len()));
-    let Some(mut shown) = shown.cloned() else {
-        let without = |(client, _): &(Client, _)| {
+        .flatten()
+        .map(|answer| NodeToCompare::answering(answer, ComparisonRole::Selected));
+    let options = ComparisonOptions {
+        height,
+        ..ComparisonOptions::default()
+    };
+    report(
+        &agreement::compare(nodes.collect(), options),
+        height.is_some(),
+    )
+}
+
+/// The part of the report that is about the nodes that answer.
+fn report(comparison: &RootComparison, is_height_given: bool) -> Result<Roots> {
+    let answering = || {
+        comparison
+            .nodes
+            .iter()
+            .filter(|judged| judged.node.answer.is_ok())
+    };
+    let Some(height) = comparison.height else {
+        let without = |judged: &JudgedNode| {
             Failure::failed(
                 "unreachable",
-                format!("{} has no state root", client.name()),
+                format!("{} has no state root", judged.node.name),
             )
             .help("run `tintype status` to check whether it is synced")
         };
-        return Err(none_answers(&nodes.iter().map(without).collect::<Vec<_>>()));
+        return Err(none_answers(&Vec::from_iter(answering().map(without))));
     };
-    // Nodes that have no height in common are compared through one that has a height of each.
-    let mut compared = shown.with_root();
-    for others in all.iter().chain(all.iter().rev()).map(Roots::with_root) {
-        if !others.is_disjoint(&compared) {
-            compared.extend(others);
-        }
-    }
-    let names = full().map(|(client, _)| without_passwords(client.name()));
-    shown.not_compared = names
-        .filter(|name| !compared.contains(name.as_str()))
-        .collect();
-    for (index, node) in shown.nodes.iter_mut().enumerate() {
-        let mut agreed = all
-            .iter()
-            .rev()
-            .filter(|roots| roots.agree && roots.distinct() > 1);
-        if node.root.is_none() && !shown.not_compared.contains(&node.name) {
-            node.agrees_at = agreed.find_map(|Roots { height, nodes, .. }| {
-                Some(RootAt {
-                    height: *height,
-                    root: nodes[index].root?,
-                })
-            });
-        }
-        if let Some(RootAt { height, .. }) = node.agrees_at {
-            node.why = Some(format!("agrees at height {height}"));
-        }
-    }
-    Ok(shown)
-}
-
-fn compare_at(answering: &[(Client, api::Status)], height: Height) -> Result<Roots> {
-    let nodes = ask_all(answering, |(client, status)| {
-        let root = client.get::<api::Root>(&paths::root(&height));
-        let is_same = |(_, other): &&(Client, api::Status)| {
-            (&other.name, other.public_key) == (&status.name, status.public_key)
-        };
-        let first = answering
-            .iter()
-            .find(is_same)
-            .map(|(first, _)| first.name());
-        NodeRoot {
-            name: without_passwords(client.name()),
-            root: root.as_ref().ok().map(|answer| answer.root),
-            why: root.err().map(|error| match status.height < height {
-                true => format!("it has only reached height {}", status.height),
-                false => without_passwords(&error.message),
-            }),
-            agrees_at: None,
-            latest: status.height,
-            diverged: status.alarm.is_some() && status.disputed == Some(height),
-            same_as: first
-                .filter(|first| *first != client.name())
-                .map(without_passwords),
-        }
-    });
-    let known: Vec<StateRoot> = nodes.iter().filter_map(|n| n.root).collect();
-    if known.is_empty() {
+    let nodes = Vec::from_iter(answering().filter_map(|judged| node_root(judged, height)));
+    let root = nodes.iter().find_map(|node| node.root);
+    // A diverged node differs at all later heights, but only at those that exist.
+    if root.is_none() && (is_height_given || !comparison.differs) {
         let why = nodes.iter().find_map(|n| n.why.clone()).unwrap_or_default();
         return Err(Failure::not_found(format!(
             "no node has the state root of height {height}: {why}"
         ))
         .help("check the current heights with `tintype status`; old state roots are not kept"));
     }
-    let root = common_root(&known);
+    let is_not_compared = |judged: &&JudgedNode| {
+        let has_all_spaces = (judged.node.answer.as_ref())
+            .is_ok_and(|answer| answer.document.status.spaces.is_empty());
+        match judged.verdict.result {
+            RootVerdict::Differs(_) => false,
+            RootVerdict::Unknown {
+                reason: UnknownReason::NoCertificate,
+            } => true,
+            _ if is_height_given => false,
+            RootVerdict::Unknown {
+                reason: UnknownReason::NoRoot,
+            } => true,
+            _ => has_all_spaces && !judged.is_linked,
+        }
+    };
     Ok(Roots {
         height,
-        agree: root.is_some(),
-        root,
+        agree: !comparison.differs,
+        root: root.filter(|_| !comparison.differs),
         nodes,
         missing: Vec::new(),
         left_out: Vec::new(),
-        not_compared: Vec::new(),
+        not_compared: answering()
+            .filter(is_not_compared)
+            .map(|judged| judged.node.name.clone())
+            .collect(),
         others: Vec::new(),
-        certificate: None,
+        certificate: comparison.block.as_ref().map(|block| CertifiedRoot {
+            height,
+            root: block.header.state_root,
+            signers: Vec::new(),
+            signer_addresses: block
+                .certificate
+                .signatures
+                .iter()
+                .map(|vote| vote.validator)
+                .collect(),
+        }),
+        certificate_fault: comparison.certificate_fault.clone(),
+        has_trust: comparison.has_trust,
     })
 }
 
-pub(super) fn common_root(roots: &[StateRoot]) -> Option<StateRoot> {
-    let first = roots.first()?;
-    roots.iter().all(|root| root == first).then_some(*first)
+fn node_root(judged: &JudgedNode, height: Height) -> Option<NodeRoot> {
+    let status = &judged.node.answer.as_ref().ok()?.document.status;
+    let agrees_at = match judged.verdict.result {
+        RootVerdict::Agrees(other) if judged.root.is_err() => other.root.map(|root| RootAt {
+            height: other.height,
+            root,
+        }),
+        _ => None,
+    };
+    let agreement = agrees_at.map(|other| format!("agrees at height {}", other.height));
+    Some(NodeRoot {
+        name: judged.node.name.clone(),
+        root: judged.root.clone().ok(),
+        why: agreement.or_else(|| judged.root.clone().err()),
+        agrees_at,
+        latest: status.height,
+        diverged: status.alarm.is_some()
+            && (judged.verdict.result.difference()).is_some_and(|own| own.height <= height),
+        same_as: judged.same_as.clone(),
+        verdict: judged.verdict.clone(),
+    })
 }
 
 #[cfg(test)]
@@ -330,8 +333,8 @@ mod tests {
             }
             None => {
                 let mut status = status(name, *heights.end(), name == "a", &[]);
-                status["state_root"] = json!(StateRoot([0; 32]));
-                status["sync"] = json!(api::SyncProgress::default());
+                status["state_root"] = json!(StateRoot([u8::from(*heights.end() >= forks_at); 32]));
+                status["sync"] = json!(client::api::SyncProgress::default());
                 Some(status)
             }
         })

@@ -105,6 +105,17 @@ impl Chain {
             .push(State::from_parts(state.protocol_version(), state.height(), tree).unwrap());
     }
 
+    /// Lets the validator certify another block for the last height.
+    pub fn replace_last_block(&mut self) {
+        self.blocks.pop();
+        self.states.pop();
+        self.ids.pop();
+        self.commit(vec![Operation::Transfer {
+            to: Address([9; 32]),
+            amount: Amount(500),
+        }]);
+    }
+
     /// The ids of the committed and the failed transaction.
     pub fn ids(&self) -> [String; 2] {
         [self.ids[0].to_string(), self.ids[1].to_string()]
@@ -167,10 +178,11 @@ impl Chain {
             ["status"] => {
                 let mut status = status("node", latest as u64, true, &[]);
                 status["chain_id"] = json!(self.genesis.chain_id());
+                status["state_root"] = json!(self.states[latest].root());
                 (200, status)
             }
             // This chain has not reached a snapshot height yet.
-            ["pictures"] => error(404, "not_found", ""),
+            ["pictures" | "attestations" | "nodes"] => error(404, "not_found", ""),
             other => panic!("{other:?}"),
         }
     }

@@ -16,7 +16,7 @@ impl World {
 }
 
 /// A chain whose last state does not match its last header.
-fn corrupted_chain() -> Arc<Chain> {
+pub fn corrupted_chain() -> Arc<Chain> {
     let mut chain = Chain::new();
     chain.corrupt_last_state();
     Arc::new(chain)

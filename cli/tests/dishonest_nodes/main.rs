@@ -9,6 +9,7 @@
 
 mod chain;
 mod comparing;
+mod roots;
 #[path = "../../src/nodes/fake_node/server.rs"]
 mod server;
 

@@ -6,6 +6,7 @@
 //! clients must ignore fields they do not know.
 
 mod absence;
+mod attestations;
 mod events;
 mod facts;
 mod key_range;
@@ -35,6 +36,7 @@ mod upgrade;
 pub use absence::{
     Absence, AbsentValidator, FaultTolerance, Outage, Outages, StatusDocument, StatusWithAbsence,
 };
+pub use attestations::{Attestations, SignedRoot};
 pub use events::{Alarm, BlockEvent, Event, EventPosition, Lagged};
 pub use facts::{
     BlockEventFacts, BlockFacts, ErrorFacts, Extended, PlacedAction, TransactionFacts, TypedAction,

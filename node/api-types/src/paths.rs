@@ -54,6 +54,8 @@ pub const BLOCK: &str = "/v1/blocks/{name}";
 /// A block's header with everything that a light client needs, by the same names as [`BLOCK`].
 pub const LIGHT: &str = "/v1/light/{name}";
 pub const ROOT: &str = "/v1/roots/{height}";
+/// The newest state root that each validator has signed.
+pub const ATTESTATIONS: &str = "/v1/attestations";
 /// Lists snapshots. `POST` takes one.
 pub const SNAPSHOTS: &str = "/v1/snapshots";
 pub const SNAPSHOT: &str = "/v1/snapshots/{height}";

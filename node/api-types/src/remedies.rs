@@ -15,7 +15,8 @@ use serde::{Deserialize, Serialize};
 #[non_exhaustive]
 pub enum RemedyKind {
     // The released kinds keep their numbers, which begin at 0.
-    SwitchKey = -7,
+    FindDiverged = -8,
+    SwitchKey,
     Heal,
     SwitchFolder,
     FinishJoin,
@@ -175,6 +176,9 @@ RemedyKind::JoinNewChain => "the chain was restored or replaced, and this node i
 impl RemedyKind {
     const fn action(self) -> &'static str {
         match self {
+            Self::FindDiverged => {
+                "Leave this node running, and restart the validator whose state root differs"
+            }
             Self::SwitchKey => {
                 "Restart the node with the validator's new key, and do not readmit the old one. A \
                  removed validator that should still read the chain joins again with a new key"

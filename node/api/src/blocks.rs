@@ -2,7 +2,7 @@
 
 use super::{
     error::{ApiError, ApiResult, Json},
-    extract::{self, Call, DetailsQuery, HASH_DIGITS, LightQuery, NoQuery},
+    extract::{self, AttestationsQuery, Call, DetailsQuery, HASH_DIGITS, LightQuery, NoQuery},
     past,
     types::{
         self, BlockFacts, ExtendedBlock, ExtendedDetail, Receipt, TransactionContent,
@@ -192,4 +192,19 @@ pub(super) fn root(node: &dyn NodeView, call: &Call) -> ApiResult<types::Root> {
     let root = node.root(height)?;
     let name = node.status().name;
     Ok(Json(types::Root { name, height, root }))
+}
+
+#[utoipa::path(get, path = types::paths::ATTESTATIONS, tag = "chain", summary = "List the newest state root that each validator has signed",
+    params(AttestationsQuery),
+    responses(
+        (status = 200, description = "The attestations that this node has received since its start", body = types::Attestations),
+        (status = "4XX", description = "The request is invalid", body = types::ErrorDocument),
+    ))]
+pub(super) fn attestations(node: &dyn NodeView, call: &Call) -> ApiResult<types::Attestations> {
+    let AttestationsQuery { height } = call.query()?;
+    let height = height.map_or_else(|| node.status().height, Height);
+    let kept = node.backend().attestations(height);
+    let mut document = types::Attestations::default();
+    document.attestations = kept.into_iter().map(Into::into).collect();
+    Ok(Json(document))
 }

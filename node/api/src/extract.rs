@@ -237,6 +237,14 @@ pub(super) struct LightQuery {
     pub or_later: bool,
 }
 
+#[derive(Clone, Copy, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct AttestationsQuery {
+    /// Leave out the roots of later heights. The default is the node's height.
+    pub height: Option<u64>,
+}
+
 /// Whether to send a transaction, or only to say what it would do.
 #[derive(Clone, Copy, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]

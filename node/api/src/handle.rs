@@ -16,6 +16,7 @@ pub use api_types::{
 };
 use ledger::{
     block::{CertifiedHeader, CommittedBlock, Header},
+    envelope::Attestation,
     genesis::Genesis,
     hash::{Address, Hash, StateRoot, TxId, ValidatorSetHash},
     heights::Heights,
@@ -149,6 +150,8 @@ pub trait Backend: Send + Sync + 'static {
     fn signer(&self) -> Option<api_types::SignerStatus>;
     /// How long ago the newest vote of another validator arrived.
     fn last_vote_age(&self, validator: &PublicKey) -> Option<Duration>;
+    /// The newest attestation of each validator, up to `height`.
+    fn attestations(&self, height: Height) -> Vec<Attestation>;
     /// `None` unless this node belongs to a testnet.
     fn faults(&self) -> Option<Vec<api_types::TestnetFault>>;
     /// Why nothing that this node has of the chain may be served: the chain has left its branch, or

@@ -142,6 +142,7 @@ fn reading_routes() -> OpenApiRouter<Api> {
         paths::BLOCK => read(blocks::block),
         paths::LIGHT => read(blocks::light),
         paths::ROOT => read(blocks::root),
+        paths::ATTESTATIONS => read(blocks::attestations),
         paths::SNAPSHOT => read(snapshots::show),
         paths::PICTURES => read(pictures::list),
         paths::PICTURE => read(pictures::show),

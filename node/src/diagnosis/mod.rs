@@ -25,6 +25,9 @@ pub use obstacle::{Observations, obstacle};
 use api_types::{Remedy, RemedyKind as Kind, TestnetFault};
 use ledger::units::TimestampMs;
 
+/// The problem of a node whose state root is not the certified one.
+pub const DIVERGED: &str = "this node has diverged: its state differs from the certified state";
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Diagnosis {
     /// One sentence each.
@@ -132,6 +135,10 @@ impl Diagnosis {
     fn add_answer(&mut self, answer: &AnswerFacts) {
         self.problems.extend_from_slice(&answer.problems);
         self.remedies.extend_from_slice(&answer.remedies);
+        // The node runs an earlier release, or has not noticed the difference.
+        if answer.has_diverged && answer.problems.is_empty() {
+            self.add(DIVERGED, Kind::Restart);
+        }
         if let Some(problem) = &answer.wrong_clock {
             self.add(problem, Kind::SetClock);
         }
@@ -139,7 +146,7 @@ impl Diagnosis {
             return;
         }
         // A node names no remedy while it catches up, or if it runs an earlier release.
-        if answer.has_diverged || !answer.problems.is_empty() {
+        if !answer.problems.is_empty() {
             self.advise(Kind::Inspect);
         } else if answer.is_stalled && !answer.is_syncing {
             self.advise(Kind::StartValidators);

@@ -1,6 +1,6 @@
 //! The problems and remedies that follow from what a running node observes.
 
-use super::{Diagnosis, facts::RuntimeFacts, obstacle::obstacle, signer};
+use super::{DIVERGED, Diagnosis, facts::RuntimeFacts, obstacle::obstacle, signer};
 use crate::replica::NotVoting;
 use api_types::{Remedy, RemedyKind as Kind};
 
@@ -120,11 +120,11 @@ impl Diagnosis {
             self.add(problem, Kind::ClearEvidence);
         }
         for problem in &node.differing_roots {
-            self.add(problem, Kind::Inspect);
+            self.add(problem, Kind::FindDiverged);
         }
-        // The status has this problem under `alarm`.
+        // The status has the details under `alarm`.
         if node.has_diverged {
-            self.advise(Kind::Restart);
+            self.add(DIVERGED, Kind::Restart);
             self.advise(Kind::Resync);
         }
     }

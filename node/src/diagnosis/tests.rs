@@ -105,7 +105,7 @@ fn each_situation_of_a_running_node_has_its_problem_and_remedies() {
                 cut_off(node);
                 node.has_diverged = true;
             },
-            "",
+            "has diverged",
             &[Restart, Resync],
         ),
         (

@@ -7,6 +7,7 @@ mod peers;
 use crate::{
     failure::{Failure, Result},
     nodes::{
+        agreement::{NodeVerdict, text},
         chain_of,
         context::Context,
         folder::{Checked, FolderChecks, check_disk},
@@ -27,6 +28,8 @@ use std::path::Path;
 
 /// Earliest plausible time in Unix seconds: the start of 2025.
 const CLOCK_MIN_S: u64 = 1_735_689_600;
+/// With more nodes, the table only counts the checks that pass.
+const DETAILED_NODES_MAX: usize = 12;
 
 #[derive(Clone, Debug, Serialize)]
 struct Check {
@@ -34,6 +37,9 @@ struct Check {
     ok: bool,
     found: String,
     help: String,
+    /// Set for the check of a state root. An unknown verdict does not fail the command.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    verdict: Option<NodeVerdict>,
 }
 
 /// What a check has found. If it failed, also what to do.
@@ -48,6 +54,7 @@ impl Check {
             ok,
             found,
             help,
+            verdict: None,
         }
     }
 
@@ -68,16 +75,26 @@ pub fn run(context: &Context) -> Result {
     checks.push(Check::new("chain", check_chain(&context.dir, &chain)));
     let chain = chain.ok().flatten();
     checks.extend(upgrade_advice(&members));
+    let folders = Vec::from_iter(members.iter().map(|member| check_folder(member, chain)));
+    let faults = folders.iter().map(FolderChecks::faults).collect();
+    let nodes = Poller::poll_members(&context.dir, &members, faults);
+    let difference = text::difference(&Vec::from_iter(
+        nodes.iter().map(|node| (&*node.name, &node.verdict)),
+    ));
     let mut remedies = Vec::new();
-    for member in &members {
-        remedies.extend(check_node(&context.dir, member, chain, &mut checks));
+    for ((member, folder), node) in members.iter().zip(folders).zip(nodes) {
+        remedies.extend(check_node(member, folder, node, &mut checks));
     }
     let failed = checks.iter().filter(|check| !check.ok).count();
     let remedies = remedies::merged(remedies.into_iter());
     let document = json!({"ok": failed == 0, "checks": checks, "remedies": remedies});
     let text = || {
         let row = |c: &Check| {
-            let mark = if c.ok { "ok" } else { "FAILED" };
+            let mark = match (c.ok, &c.verdict) {
+                (false, _) => "FAILED",
+                (true, Some(verdict)) if !verdict.agrees() => "unknown",
+                (true, _) => "ok",
+            };
             let colon = if c.help.is_empty() { "" } else { ": " };
             vec![
                 mark.to_owned(),
@@ -85,7 +102,14 @@ pub fn run(context: &Context) -> Result {
                 format!("{}{colon}{}", c.found, c.help),
             ]
         };
-        let rows: Vec<_> = checks.iter().map(row).collect();
+        let mut shown = Vec::from_iter(&checks);
+        shown.sort_by_key(|check| (check.ok, check.ok || check.verdict.is_none()));
+        let mut rows: Vec<_> = shown.into_iter().map(row).collect();
+        if members.len() > DETAILED_NODES_MAX {
+            rows.retain(|row| row[0] != "ok");
+            let passed = format!("{} checks", checks.len() - rows.len());
+            rows.push(vec!["ok".into(), passed, "--json lists them".into()]);
+        }
         let lines = remedies::lines(&remedies).into_iter();
         let lines: String = lines.map(|line| format!("\n{}", visible(&line))).collect();
         table(&["STATUS", "CHECK", "RESULT"], &rows) + &lines
@@ -95,7 +119,10 @@ pub fn run(context: &Context) -> Result {
         return Ok(());
     };
     context.out.text(&text());
-    let message = format!("{failed} of {} checks failed", checks.len());
+    let mut message = format!("{failed} of {} checks failed", checks.len());
+    if let Some(difference) = difference {
+        message = format!("{difference}; {message}");
+    }
     Err(Failure::failed("unhealthy", message)
         .help(match remedies.first() {
             Some(advice) if first.help.is_empty() => advice.lines().join("; "),
@@ -168,6 +195,7 @@ fn upgrade_advice(members: &[Member]) -> Option<Check> {
     is_limited.then(|| Check {
         what: "protocol".into(),
         ok: true,
+        verdict: None,
 
         found: "on a state of this size, protocol 10 ends a block after some hundred scattered \
                 writes or transfers, and later protocols take thousands"
@@ -176,22 +204,27 @@ fn upgrade_advice(members: &[Member]) -> Option<Check> {
     })
 }
 
-/// Adds the checks of one node, and returns its remedies. `chain` is that of the folder `dir`.
-fn check_node(
-    dir: &Path,
-    member: &Member,
-    chain: Option<ChainId>,
-    checks: &mut Vec<Check>,
-) -> Vec<Advice> {
+/// `chain` is that of the folder in `--dir`.
+fn check_folder(member: &Member, chain: Option<ChainId>) -> FolderChecks {
     let mut folder = FolderChecks::all(&member.dir);
     if let Some(chain) = chain {
         folder.expect_chain(&member.dir, chain);
     }
+    folder
+}
+
+/// Adds the checks of one node, and returns its remedies.
+fn check_node(
+    member: &Member,
+    folder: FolderChecks,
+    mut node: NodeStatus,
+    checks: &mut Vec<Check>,
+) -> Vec<Advice> {
     let faults = folder.faults();
-    let mut node = Poller::poll_member(dir, member, faults.clone());
     for (name, checked) in folder.0 {
         checks.push(Check::of(member, &name, finding(checked)));
     }
+    checks.push(check_root(member, &node.verdict));
     if node.state == State::Stopped {
         // A node that is merely stopped passes.
         node.remedies.retain(|_| !faults.is_empty());
@@ -206,6 +239,17 @@ fn check_node(
     node.remedies
 }
 
+fn check_root(member: &Member, verdict: &NodeVerdict) -> Check {
+    let found = match verdict.cause() {
+        Some(cause) => Err((format!("{cause} ({})", verdict.evidence()), String::new())),
+        None => Ok(format!("{} ({})", verdict.summary(), verdict.evidence())),
+    };
+    Check {
+        verdict: Some(verdict.clone()),
+        ..Check::of(member, "state root", found)
+    }
+}
+
 /// Each problem of a running node is a failed check.
 fn answer_checks(member: &Member, node: &NodeStatus) -> Vec<Check> {
     let api = match (&node.failure, node.height) {
@@ -214,7 +258,11 @@ fn answer_checks(member: &Member, node: &NodeStatus) -> Vec<Check> {
         (None, None) => Err((format!("it is {}", node.state.name()), String::new())),
     };
     let mut checks = vec![Check::of(member, "API", api)];
-    let mut problems: Vec<String> = node.alarm.iter().chain(&node.problems).cloned().collect();
+    let mut problems: Vec<String> = node.own_problems().cloned().collect();
+    // A diverged node has halted, so all else that it reports is outdated.
+    if problems.is_empty() && node.verdict.differs() {
+        return checks;
+    }
     if problems.is_empty() && node.sync.is_none() {
         let text = |seconds| format!("it has had no block for {seconds} s");
         problems.extend(node.stands_still_seconds.map(text));

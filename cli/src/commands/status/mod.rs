@@ -5,6 +5,7 @@ mod peers;
 use crate::{
     failure::{Exit, Failure, Result},
     nodes::{
+        agreement::text,
         context::Context,
         none_answers,
         remedies::NodePlace,
@@ -107,13 +108,7 @@ fn check_new_votes(
 /// one does not answer, is not synced or reports a problem.
 fn check_health(status: &NetworkStatus) -> Result {
     check_answers(status)?;
-    let differing = status.agreement.as_ref().filter(|a| !a.agree);
-    let disputed = status.nodes.iter().find_map(NodeStatus::open_dispute);
-    if let Some(height) = differing.map(|agreement| agreement.height).or(disputed) {
-        let message = format!("state roots differ at height {height}");
-        return Err(Failure::new(Exit::Disagreement, "roots_differ", message)
-            .help("compare the states with `tintype diff NODE NODE`"));
-    }
+    check_roots(status)?;
     let trouble = |node: &NodeStatus| {
         let reported = node.alarm.iter().chain(&node.problems).next();
         let reported = reported.map(|_| "reports a problem".to_owned());
@@ -127,6 +122,31 @@ fn check_health(status: &NetworkStatus) -> Result {
         None => Ok(()),
         Some(message) => Err(Failure::failed("unhealthy", message)
             .help("follow the first remedy that applies, then check the status again")),
+    }
+}
+
+fn check_roots(status: &NetworkStatus) -> Result {
+    let differ = |message: String| Failure::new(Exit::Disagreement, "roots_differ", message);
+    let details = "`tintype verify roots` shows the evidence";
+    let verdicts = status.verdicts();
+    let disagrees = status.agreement.as_ref().is_some_and(|a| !a.agree)
+        || status.nodes.iter().any(|node| node.verdict.differs());
+    if let Some(message) = text::difference(&verdicts).filter(|_| disagrees) {
+        let has_remedy = verdicts.iter().any(|(_, verdict)| verdict.has_diverged());
+        return Err(differ(message).help(match has_remedy {
+            true => "follow its remedy; until then, `tintype diff NODE NODE` lists the entries that differ",
+            false => details,
+        }));
+    }
+    if let Some(fault) = &status.certificate_fault {
+        return Err(Failure::new(Exit::Disagreement, "not_compared", fault.clone()).help(details));
+    }
+    match status.nodes.iter().find_map(NodeStatus::open_dispute) {
+        Some(height) => Err(differ(format!(
+            "a validator has signed another state root at height {height}"
+        ))
+        .help(details)),
+        None => Ok(()),
     }
 }
 
@@ -170,8 +190,15 @@ fn troubles(
     status: &NetworkStatus,
     trouble: impl Fn(&NodeStatus) -> Option<String>,
 ) -> Option<String> {
-    let named = |node: &NodeStatus| Some(format!("{} {}", node.name, trouble(node)?));
-    let troubles: Vec<String> = status.nodes.iter().filter_map(named).collect();
+    let found = status
+        .nodes
+        .iter()
+        .filter_map(|node| Some((&*node.name, trouble(node)?)));
+    let sentence = |(names, trouble): (String, String)| match names.contains(", ") {
+        true => format!("each of {names} {trouble}"),
+        false => format!("{names} {trouble}"),
+    };
+    let troubles = Vec::from_iter(text::by_text(found).into_iter().map(sentence));
     (!troubles.is_empty()).then(|| troubles.join("; "))
 }
 

@@ -1,7 +1,6 @@
 //! `tintype verify`: checks that nodes agree, and verifies ledgers, chains and saved answers.
 
 mod answer;
-mod certified_root;
 mod chain;
 mod roots;
 
@@ -19,16 +18,19 @@ use ::node::{
 };
 use clap::Subcommand;
 use client::api::RemedyKind;
-use ledger::units::Height;
+use ledger::{light::Checkpoint, units::Height};
 use serde::Serialize;
 
 #[derive(Debug, Subcommand)]
 pub enum VerifyCommand {
-    /// Compare the state roots of all nodes and remotes, or of those in --node
+    /// Compare the state roots of all nodes and remotes, or of those in --node, with the certified root
     Roots {
         /// Height to compare [default: the latest that all nodes have]
         #[arg(long, value_name = "H")]
         height: Option<u64>,
+        /// Trust this block instead of the genesis. Get the hash from a source you trust
+        #[arg(long, value_name = "HEIGHT:HASH")]
+        trust: Option<Checkpoint>,
     },
     /// Verify the certificates up to the latest block, like a light client
     Chain(chain::ChainArgs),
@@ -55,7 +57,7 @@ struct LedgerReport {
 /// Exit code 4 if nodes disagree, or if verification fails.
 pub fn run(context: &Context, command: &VerifyCommand) -> Result {
     match command {
-        VerifyCommand::Roots { height } => roots::run(context, height.map(Height)),
+        VerifyCommand::Roots { height, trust } => roots::run(context, height.map(Height), *trust),
         VerifyCommand::Chain(args) => chain::run(context, args),
         VerifyCommand::Answer(args) => answer::run(context, args),
         VerifyCommand::Ledger { ledger } => verify_node_ledger(context, ledger.as_deref()),

@@ -1,6 +1,6 @@
 //! Collects the status of several nodes, and checks whether their states agree.
 
-mod agreement;
+mod blame;
 mod facts;
 mod new_votes;
 mod one_node;
@@ -11,7 +11,12 @@ pub use one_node::SnapshotHead;
 pub use one_node::{NodeStatus, State};
 
 use super::{
-    KnownNode, Selection, ask_all, chain_of, local_nodes,
+    KnownNode, Selection,
+    agreement::{
+        self, AnsweringNode, Certifier, ComparisonOptions, NodeToCompare, RootComparison,
+        text::NamedVerdict,
+    },
+    ask_all, chain_of, local_nodes,
     others::{self, OtherNode},
     remedies::{self, Advice, NodePlace},
 };
@@ -22,7 +27,7 @@ use crate::{
         process::{ProcessState, process_state},
     },
 };
-use agreement::agreement;
+use blame::blame_differing_nodes;
 use client::{
     Client,
     api::{Absence, RemedyKind, TestnetFault},
@@ -54,12 +59,14 @@ pub struct NetworkStatus {
     pub dir: String,
     /// Whether the nodes that respond agree. `None` if there are none.
     pub agreement: Option<Agreement>,
+    /// Describes a false certificate, or two valid ones for one height.
+    pub certificate_fault: Option<String>,
     /// What the node `reported_by` says.
     #[serde(flatten)]
     pub absence: Absence,
     pub reported_by: Option<String>,
     pub nodes: Vec<NodeStatus>,
-    /// The further validators and members, which decide no exit code.
+    /// The further validators and members, which need not answer.
     pub others: Vec<OtherNode>,
     /// Those of all `nodes`, in the order in which to try them.
     pub remedies: Vec<Advice>,
@@ -70,6 +77,14 @@ pub struct NetworkStatus {
 impl NetworkStatus {
     pub fn node(&self, name: &str) -> Option<&NodeStatus> {
         self.nodes.iter().find(|node| node.name == name)
+    }
+
+    /// The verdicts on the `nodes` and the `others`.
+    pub fn verdicts(&self) -> Vec<NamedVerdict<'_>> {
+        let nodes = self.nodes.iter().map(|node| (&*node.name, &node.verdict));
+        nodes
+            .chain(self.others.iter().map(|node| (&*node.name, &node.verdict)))
+            .collect()
     }
 }
 
@@ -83,6 +98,27 @@ pub struct Agreement {
     pub agree: bool,
     /// The number of nodes compared.
     pub nodes: usize,
+    /// Whether they were compared with a verified certificate, and not only with each other.
+    pub certified: bool,
+}
+
+impl Agreement {
+    fn of(comparison: &RootComparison, nodes: &[NodeStatus]) -> Option<Self> {
+        let agree = !comparison.differs
+            && comparison.certificate_fault.is_none()
+            && !nodes.iter().any(|node| node.verdict.differs());
+        let root = comparison
+            .nodes
+            .iter()
+            .find_map(|judged| judged.root.clone().ok());
+        Some(Self {
+            height: comparison.height?,
+            root: root.filter(|_| agree),
+            agree,
+            nodes: nodes.iter().filter(|node| node.compared).count(),
+            certified: comparison.block.is_some(),
+        })
+    }
 }
 
 /// Polls nodes over connections that stay open. Nodes may be added to the folder meanwhile.
@@ -95,6 +131,7 @@ pub struct Poller {
     selection: Option<Selection>,
     chain: Option<ChainId>,
     validators: Vec<String>,
+    certifier: Option<Certifier>,
     genesis_written: Option<SystemTime>,
     clients: BTreeMap<String, Client>,
     folders: FolderCache,
@@ -122,6 +159,7 @@ impl Poller {
             selection: None,
             chain: None,
             validators: Vec::new(),
+            certifier: None,
             genesis_written: None,
             clients: BTreeMap::new(),
             folders: FolderCache::default(),
@@ -144,21 +182,31 @@ impl Poller {
         self
     }
 
-    /// The status of one node whose folder has these faults, whatever the state of `dir` around it.
-    pub fn poll_member(dir: &Path, member: &Member, folder: Vec<FolderFault>) -> NodeStatus {
-        let known = if member.dir.path() == dir {
-            KnownNode::Own(member.clone())
-        } else {
-            KnownNode::OfTestnet(member.clone())
+    /// The status of nodes whose folders have these faults, whatever the state of `dir` around them.
+    pub fn poll_members(
+        dir: &Path,
+        members: &[Member],
+        faults: Vec<Vec<FolderFault>>,
+    ) -> Vec<NodeStatus> {
+        let known = Vec::from_iter(members.iter().map(|member| match member.dir.path() == dir {
+            true => KnownNode::Own(member.clone()),
+            false => KnownNode::OfTestnet(member.clone()),
+        }));
+        let mut poller = Self::of(dir, Vec::new()).patient();
+        // The caller reports a genesis that cannot be read.
+        let _ = poller.read_genesis();
+        let (mut nodes, answers) = poller.ask(&known);
+        let options = ComparisonOptions {
+            certifier: poller.certifier.as_ref(),
+            ..ComparisonOptions::default()
         };
-        let (mut node, client) = Self::of(dir, Vec::new()).patient().prepare(&known);
-        if let Some((client, limit)) = &client {
-            node.ask(&known, client, *limit);
-        }
-        let further = || ask_further_nodes(dir, std::slice::from_ref(&known));
-        let commits = node.assumes_stall() && quorum_commits(&node, &[], &further());
-        node.diagnose(&known, folder, commits);
-        node
+        let comparison = agreement::compare(
+            poller.to_compare(&known, &nodes, answers, poller.chain),
+            options,
+        );
+        poller.diagnose(&known, &mut nodes, &comparison, faults);
+        blame_differing_nodes(&mut nodes, &[]);
+        nodes
     }
 
     /// The client with which the last poll has asked this node.
@@ -171,32 +219,27 @@ impl Poller {
     pub fn poll(&mut self) -> Result<NetworkStatus> {
         // `--fresh` replaces the chain, and leaves no genesis for a moment.
         let selection = self.select().or_else(|e| self.selection.clone().ok_or(e))?;
-        let asked: Vec<_> = selection
-            .nodes
-            .iter()
-            .map(|n| (n, self.prepare(n)))
-            .collect();
-        let mut nodes = ask_all(&asked, |(known, (node, client))| {
-            let mut node = node.clone();
-            if let Some((client, limit)) = client {
-                node.ask(known, client, *limit);
-            }
-            (node, client.clone())
-        });
-        let found: Vec<ChainId> = nodes.iter().filter_map(|(node, _)| node.chain_id).collect();
+        let (mut nodes, answers) = self.ask(&selection.nodes);
+        let found: Vec<ChainId> = nodes.iter().filter_map(|node| node.chain_id).collect();
         let chain_id = selection.expected_chain(self.chain, &found);
-        let agreement = agreement(&mut nodes, chain_id);
-        let mut compared = nodes.iter().filter(|(node, _)| node.compared);
-        let reference =
-            compared.find_map(|(node, client)| Some((&client.as_ref()?.0, node.height?)));
-        let others = others::ask(&selection.others, reference);
-        let mut nodes: Vec<NodeStatus> = nodes.into_iter().map(|(node, _)| node).collect();
-        self.diagnose(&selection.nodes, &mut nodes);
+        let options = ComparisonOptions {
+            certifier: self.certifier.as_ref(),
+            adds_validators: self.asks_found && self.given.as_ref().is_some_and(Vec::is_empty),
+            ..ComparisonOptions::default()
+        };
+        let selected = self.to_compare(&selection.nodes, &nodes, answers, chain_id);
+        let (comparison, others) = others::compare_all(&selection, selected, chain_id, options);
+        let faults = (selection.nodes.iter().zip(&nodes))
+            .map(|(known, node)| self.folders.faults(known, node.state, self.is_patient))
+            .collect();
+        self.diagnose(&selection.nodes, &mut nodes, &comparison, faults);
+        blame_differing_nodes(&mut nodes, &others);
         let reporter = best_informed(&nodes, chain_id);
         let mut status = NetworkStatus {
             chain_id,
             dir: self.dir.display().to_string(),
-            agreement,
+            agreement: Agreement::of(&comparison, &nodes),
+            certificate_fault: comparison.certificate_fault.clone(),
             absence: reporter.map(|n| n.absence.clone()).unwrap_or_default(),
             reported_by: reporter.map(|node| node.name.clone()),
             nodes,
@@ -204,7 +247,7 @@ impl Poller {
             remedies: Vec::new(),
             faults: Testnet::at(&self.dir).faults()?,
         };
-        excuse_hidden(&mut status, &selection);
+        excuse_hidden(&mut status, &selection, &comparison);
         for fault in status
             .nodes
             .iter()
@@ -235,13 +278,43 @@ impl Poller {
         }
     }
 
-    fn diagnose(&mut self, known: &[KnownNode], nodes: &mut [NodeStatus]) {
+    fn ask(&mut self, known: &[KnownNode]) -> (Vec<NodeStatus>, Vec<Option<AnsweringNode>>) {
+        let prepared = Vec::from_iter(known.iter().map(|node| (node, self.prepare(node))));
+        let asked = ask_all(&prepared, |(known, (node, client))| {
+            let mut node = node.clone();
+            let answer = client
+                .as_ref()
+                .and_then(|(client, limit)| node.ask(known, client, *limit));
+            (node, answer)
+        });
+        asked.into_iter().unzip()
+    }
+
+    fn to_compare(
+        &self,
+        known: &[KnownNode],
+        nodes: &[NodeStatus],
+        answers: Vec<Option<AnsweringNode>>,
+        chain: Option<ChainId>,
+    ) -> Vec<NodeToCompare> {
+        (known.iter().zip(nodes).zip(answers))
+            .map(|((known, node), answer)| node.to_compare(known, answer, &self.dir, chain))
+            .collect()
+    }
+
+    fn diagnose(
+        &self,
+        known: &[KnownNode],
+        nodes: &mut [NodeStatus],
+        comparison: &RootComparison,
+        faults: Vec<Vec<FolderFault>>,
+    ) {
         let further = LazyCell::new(|| ask_further_nodes(&self.dir, known));
-        for (index, known) in known.iter().enumerate() {
+        for (index, folder) in faults.into_iter().enumerate() {
             let node = &nodes[index];
             let commits = node.assumes_stall() && quorum_commits(node, nodes, &further);
-            let folder = self.folders.faults(known, node.state, self.is_patient);
-            nodes[index].diagnose(known, folder, commits);
+            nodes[index].set_verdict(&comparison.nodes[index]);
+            nodes[index].diagnose(&known[index], folder, commits);
         }
     }
 
@@ -252,15 +325,19 @@ impl Poller {
         {
             all.push(NodePlace::of_known(first).advice(first.name(), RemedyKind::Heal.into()));
         }
-        let knows_diverged = status.nodes.iter().any(|node| node.alarm.is_some());
+        for other in status
+            .others
+            .iter()
+            .filter(|other| other.verdict.has_diverged())
+        {
+            all.push(NodePlace::Remote.advice(&other.name, RemedyKind::Restart.into()));
+        }
         for node in &status.nodes {
             // The launcher shows its nodes while they start and sync, which needs no remedy.
             let is_launching = self.given.is_none() && node.problems.is_empty();
-            let blames_diverged =
-                knows_diverged && node.alarm.is_none() && node.open_dispute().is_some();
             let is_shown = |advice: &&Advice| match advice.remedy.kind {
                 RemedyKind::Wait => !is_launching,
-                RemedyKind::Inspect => !(blames_diverged || is_launching && node.http.is_none()),
+                RemedyKind::Inspect => !(is_launching && node.http.is_none()),
                 _ => true,
             };
             all.extend(node.remedies.iter().filter(is_shown).cloned());
@@ -294,6 +371,7 @@ impl Poller {
         let written = genesis_written(&self.dir);
         let genesis = Testnet::at(&self.dir).genesis()?;
         (self.genesis_written, self.chain) = (written, Some(genesis.chain_id()));
+        self.certifier = Certifier::new(Some(&genesis), None);
         self.validators = genesis.validators.into_iter().map(|v| v.name).collect();
         Ok(())
     }
@@ -331,24 +409,14 @@ impl Poller {
 }
 
 /// Moves the validators with hidden APIs to `others`.
-fn excuse_hidden(status: &mut NetworkStatus, selection: &Selection) {
+fn excuse_hidden(status: &mut NetworkStatus, selection: &Selection, comparison: &RootComparison) {
     let is_own_running = status
         .nodes
         .first()
         .is_some_and(|own| own.state == State::Running);
-    let excuse = |known: &KnownNode, node: &NodeStatus| {
-        let failure = node
-            .failure
-            .as_ref()
-            .filter(|_| !selection.is_given && !others::has_just_left(known, selection))?;
-        OtherNode::if_hidden(known, failure, &status.absence, is_own_running)
-    };
-    for (known, node) in selection
-        .nodes
-        .iter()
-        .zip(std::mem::take(&mut status.nodes))
-    {
-        match excuse(known, &node) {
+    let judged = selection.nodes.iter().zip(&comparison.nodes);
+    for ((known, judged), node) in judged.zip(std::mem::take(&mut status.nodes)) {
+        match OtherNode::if_hidden(known, judged, selection, &status.absence, is_own_running) {
             Some(other) => status.others.push(other),
             None => status.nodes.push(node),
         }

@@ -3,7 +3,9 @@
 use crate::{
     failure::Failure,
     nodes::{
-        KnownNode, other_chain_text,
+        KnownNode,
+        agreement::{AnsweringNode, ComparisonRole, JudgedNode, NodeToCompare, NodeVerdict},
+        other_chain_text,
         remedies::{Advice, NodePlace},
     },
     testnet::create::now,
@@ -24,7 +26,7 @@ use node::{
     runtime::{ANOTHER_ROOT, ClockOffset},
 };
 use serde::{Serialize, Serializer};
-use std::time::Duration;
+use std::{path::Path, time::Duration};
 
 /// More than a node has kinds of problems.
 const REMEDIES_MAX: usize = 32;
@@ -114,6 +116,10 @@ pub struct NodeStatus {
     pub earliest_block: Option<Height>,
     /// Whether its state root is part of the agreement.
     pub compared: bool,
+    pub verdict: NodeVerdict,
+    /// The `problems` that only repeat the verdict on some node.
+    #[serde(skip)]
+    pub echoes: Vec<String>,
     #[serde(flatten)]
     pub absence: Absence,
     /// The key with which it votes, if it is a validator.
@@ -149,10 +155,42 @@ impl NodeStatus {
         }
     }
 
-    /// Whether its state root can be compared. This excludes nodes that are still syncing, and those that sync only spaces.
-    pub(super) fn is_comparable(&self) -> bool {
+    /// A node that is still syncing, or syncs only spaces, must not hold the common height back.
+    pub(super) fn to_compare(
+        &self,
+        known: &KnownNode,
+        answer: Option<AnsweringNode>,
+        dir: &Path,
+        chain: Option<ChainId>,
+    ) -> NodeToCompare {
+        use ComparisonRole::{Other, Selected, Skipped};
+        if let Some(why) = self.other_chain_text(chain) {
+            return known.silent(dir, why, Skipped);
+        }
         let caught_up = self.ready || self.sync.is_none() || self.alarm.is_some();
-        self.state == State::Running && self.spaces.is_empty() && caught_up
+        match (answer, self.state, &self.failure) {
+            (Some(answer), ..) if caught_up && self.spaces.is_empty() => {
+                NodeToCompare::answering(answer, Selected)
+            }
+            (Some(answer), ..) => NodeToCompare::answering(answer, Other),
+            (None, State::Unreachable, Some(failure)) => {
+                known.silent(dir, failure.message.clone(), Selected)
+            }
+            (None, state, _) => known.silent(dir, state.name().into(), Skipped),
+        }
+    }
+
+    pub(super) fn set_verdict(&mut self, judged: &JudgedNode) {
+        self.compared = judged.node.role == ComparisonRole::Selected && judged.root.is_ok();
+        self.verdict = judged.verdict.clone();
+        self.answer.has_diverged |= self.verdict.has_diverged();
+        self.public_key = self.public_key.or(judged.node.key);
+    }
+
+    pub fn own_problems(&self) -> impl Iterator<Item = &String> {
+        self.problems
+            .iter()
+            .filter(|problem| !self.echoes.contains(problem))
     }
 
     /// What to say of it if it does not run this chain.
@@ -207,7 +245,12 @@ impl NodeStatus {
     }
 
     /// Requests the status, and compares the node's clock with this machine's.
-    pub(super) fn ask(&mut self, known: &KnownNode, client: &Client, limit: Duration) {
+    pub(super) fn ask(
+        &mut self,
+        known: &KnownNode,
+        client: &Client,
+        limit: Duration,
+    ) -> Option<AnsweringNode> {
         let asked = now();
         let answer = match known.status(client, limit) {
             Ok(answer) => answer,
@@ -221,9 +264,10 @@ impl NodeStatus {
                     failure.help = "run this command there, as with `docker compose exec`".into();
                 }
                 self.failure = Some(failure);
-                return;
+                return None;
             }
         };
+        let document = answer.clone();
         let measure = |clock| ClockOffset::measure(clock, asked, now());
         let offset = answer
             .clock
@@ -245,6 +289,11 @@ impl NodeStatus {
         self.notices = answer.notices;
         self.faults = answer.faults;
         self.fill(status, answer.absence);
+        Some(AnsweringNode {
+            client: client.clone(),
+            limit,
+            document,
+        })
     }
 
     fn fill(&mut self, status: api::Status, absence: Absence) {

@@ -3,7 +3,7 @@
 //! A redraw moves the cursor up by the lines that it drew last. So no line may be wider than the
 //! terminal, and all must fit on the screen.
 
-use super::{agreement_line, cut, parts_within, width};
+use super::{cut, parts_within, width};
 use crate::{
     failure::Result,
     nodes::status::{NetworkStatus, NodeStatus, Poller},
@@ -64,34 +64,37 @@ pub fn watch(
     Ok(())
 }
 
-/// The lines of the view. If there are too many, the agreement stays, and the table and the
-/// sentences below it share the rest.
+/// The lines of the view. If there are too many, the headline and the first remedies stay, and
+/// the table and the notes share the rest.
 pub(super) fn screen(
     status: &NetworkStatus,
     footer: &str,
     columns: usize,
     rows: usize,
 ) -> Vec<String> {
-    let (table, mut notes) = parts_within(status, columns);
-    let mut lines: Vec<String> = table.lines().map(|line| cut(line, columns)).collect();
-    notes.push(footer.to_owned());
+    let parts = parts_within(status, columns);
     let wrapped = |notes: &[String]| -> Vec<String> {
         notes.iter().flat_map(|note| wrap(note, columns)).collect()
     };
-    if lines.len() + wrapped(&notes).len() <= rows {
-        lines.extend(wrapped(&notes));
-        return lines;
+    let mut headline = wrapped(&parts.headline);
+    let mut table = Vec::from_iter(parts.table.lines().map(|line| cut(line, columns)));
+    let mut notes = wrapped(&parts.notes);
+    let mut remedies = wrapped(&parts.remedies);
+    let mut footer = wrap(footer, columns);
+    if headline.len() + table.len() + notes.len() + remedies.len() + footer.len() > rows {
+        footer = vec![cut("… more in a taller window", columns)];
+        let mut room = rows.saturating_sub(1);
+        // Each part gets what the later ones leave, and at least its share.
+        let mut fit = |part: &mut Vec<String>, later: usize, parts_left: usize| {
+            part.truncate(room.saturating_sub(later).max(room.div_ceil(parts_left)));
+            room -= part.len();
+        };
+        fit(&mut headline, 0, 1);
+        fit(&mut remedies, notes.len() + table.len(), 3);
+        fit(&mut notes, table.len(), 2);
+        fit(&mut table, 0, 1);
     }
-    notes.pop();
-    if let Some(line) = agreement_line(status).filter(|line| !notes.contains(line)) {
-        notes.insert(0, line);
-    }
-    let (mut below, room) = (wrapped(&notes), rows.saturating_sub(1));
-    below.truncate(room.saturating_sub(lines.len()).max(room.div_ceil(2)));
-    lines.truncate(room - below.len());
-    lines.extend(below);
-    lines.push(cut("… more in a taller window", columns));
-    lines
+    [headline, table, notes, remedies, footer].concat()
 }
 
 /// Breaks a sentence at spaces, and within words that are too long.
@@ -126,7 +129,7 @@ fn summary(status: &NetworkStatus) -> impl PartialEq + use<> {
     let agree = status.agreement.as_ref().is_none_or(|a| a.agree);
     let node = |n: &NodeStatus| {
         let troubles = (
-            n.alarm.is_some(),
+            n.verdict.rank(),
             n.problems.len(),
             n.stands_still_seconds.is_some(),
         );

@@ -7,13 +7,15 @@ pub use live::{watch, watch_until_closed};
 pub use notes::tolerance_verdict;
 
 use super::{
-    others,
+    agreement::text,
+    others, remedies,
     status::{NetworkStatus, NodeStatus, State},
 };
 use crate::output::{
     Output,
-    table::{grouped, or_dash, short, table},
+    table::{grouped, or_dash, short, table, visible},
 };
+use ledger::{hash::StateRoot, units::Height};
 
 const HEADERS: [&str; 9] = [
     "NODE",
@@ -27,7 +29,7 @@ const HEADERS: [&str; 9] = [
     "AGREEMENT",
 ];
 
-/// Headers for narrow terminals. The height of the agreement is printed below the table.
+/// Headers for narrow terminals.
 const NARROW_HEADERS: [&str; 9] = [
     "NODE", "STATE", "HTTP", "PEERS", "HEIGHT", "TXS", "ROOT", "SNAP", "AGREE",
 ];
@@ -45,23 +47,49 @@ pub fn render_for(out: Output, status: &NetworkStatus) -> String {
 }
 
 fn render_within(status: &NetworkStatus, columns: usize) -> String {
-    let (table, notes) = parts_within(status, columns);
-    let notes: String = notes.iter().map(|note| format!("{note}\n")).collect();
-    table + &notes
+    let lines =
+        |lines: Vec<String>| String::from_iter(lines.iter().map(|line| format!("{line}\n")));
+    let parts = parts_within(status, columns);
+    lines(parts.headline) + &parts.table + &lines(parts.notes) + &lines(parts.remedies)
 }
 
-/// The table, narrowed to `columns` as far as it can be, and the sentences that belong below it.
-fn parts_within(status: &NetworkStatus, columns: usize) -> (String, Vec<String>) {
+struct ViewParts {
+    /// Empty unless a node differs.
+    headline: Vec<String>,
+    table: String,
+    notes: Vec<String>,
+    remedies: Vec<String>,
+}
+
+/// Narrows the table to `columns`, as far as it can be.
+fn parts_within(status: &NetworkStatus, columns: usize) -> ViewParts {
     let (headers, rows) = cells(status, &HEADERS, row);
-    let mut text = table(&headers, &rows);
+    let mut table = table(&headers, &rows);
+    if width(&table) > columns {
+        table = narrow_table(status, columns);
+    }
+    let verdicts = status.verdicts();
+    let mut headline = Vec::new();
     let mut notes = Vec::new();
-    if width(&text) > columns {
-        text = narrow_table(status, columns);
-        notes.extend(agreement_line(status));
+    if verdicts.iter().any(|(_, verdict)| verdict.differs()) {
+        headline.push(text::headline(&verdicts));
+    } else if let Some(oldest) = text::oldest_evidence(&verdicts) {
+        notes.push(format!("{} ({oldest})", text::headline(&verdicts)));
     }
     notes.extend(notes::below_table(status));
     notes.extend(others::text(&status.others).lines().map(str::to_owned));
-    (text, notes)
+    let escaped = |lines: Vec<String>| {
+        lines
+            .iter()
+            .map(|line| visible(line).into_owned())
+            .collect()
+    };
+    ViewParts {
+        headline: escaped(headline),
+        table,
+        notes: escaped(notes),
+        remedies: escaped(remedies::lines(&status.remedies)),
+    }
 }
 
 /// The headers and the rows. The first blocks are shown only if a node lacks some.
@@ -71,8 +99,10 @@ fn cells(
     row: fn(&NodeStatus, &NetworkStatus) -> Vec<String>,
 ) -> (Vec<&'static str>, Vec<Vec<String>>) {
     let mut headers = headers.to_vec();
-    let mut rows: Vec<Vec<String>> = status.nodes.iter().map(|node| row(node, status)).collect();
-    let earliest = || status.nodes.iter().map(|node| node.earliest_block);
+    let mut nodes = Vec::from_iter(&status.nodes);
+    nodes.sort_by_key(|node| !node.verdict.differs());
+    let mut rows: Vec<Vec<String>> = nodes.iter().map(|node| row(node, status)).collect();
+    let earliest = || nodes.iter().map(|node| node.earliest_block);
     let lacks_blocks = earliest().flatten().any(|first| first.0 > 1);
     if let Some(at) = headers.iter().position(|h| lacks_blocks && *h == "HEIGHT") {
         headers.insert(at, EARLIEST);
@@ -123,11 +153,12 @@ fn cut(line: &str, columns: usize) -> String {
     }
 }
 
-fn agreement_line(status: &NetworkStatus) -> Option<String> {
-    let agreement = status.agreement.as_ref().filter(|a| a.nodes > 1)?;
-    let verb = if agreement.agree { "agree" } else { "DISAGREE" };
-    let (nodes, height) = (agreement.nodes, grouped(agreement.height.0));
-    Some(format!("{nodes} nodes {verb} at height {height}"))
+/// A node that differs is shown with the root that differs. Its last block has the certified one.
+fn shown_root(node: &NodeStatus) -> (Option<Height>, Option<StateRoot>) {
+    match node.verdict.result.difference() {
+        Some(difference) => (Some(difference.height), difference.root),
+        None => (node.height, node.state_root),
+    }
 }
 
 fn row(node: &NodeStatus, status: &NetworkStatus) -> Vec<String> {
@@ -159,6 +190,7 @@ fn row(node: &NodeStatus, status: &NetworkStatus) -> Vec<String> {
         _ if node.other_chain_text(status.chain_id).is_some() => "other chain".to_owned(),
         _ => format!("{}{role}", node.state.name()),
     };
+    let (height, root) = shown_root(node);
     let is_running = node.state == State::Running;
     let transactions = node.sent_transactions.unwrap_or(node.transactions);
     vec![
@@ -166,11 +198,11 @@ fn row(node: &NodeStatus, status: &NetworkStatus) -> Vec<String> {
         state,
         or_dash(node.http.as_deref()),
         or_dash(is_running.then_some(node.peers)),
-        or_dash(node.height.map(|h| grouped(h.0))),
+        or_dash(height.map(|h| grouped(h.0))),
         or_dash(is_running.then(|| grouped(transactions))),
-        or_dash(node.state_root.map(|root| short(&root))),
+        or_dash(root.map(|root| short(&root))),
         or_dash(node.snapshot.map(|s| format!("{} {:.8}", s.height, s.root))),
-        agreement(node, status).0,
+        agreement(node).0,
     ]
 }
 
@@ -187,26 +219,20 @@ fn row_narrow(node: &NodeStatus, status: &NetworkStatus) -> Vec<String> {
         cells[1] = role.to_owned();
     }
     cells[2] = cells[2].trim_start_matches("http://").to_owned();
-    cells[6] = or_dash(node.state_root.map(|root| format!("{root:.8}")));
+    cells[6] = or_dash(shown_root(node).1.map(|root| format!("{root:.8}")));
     cells[7] = or_dash(node.snapshot.map(|s| grouped(s.height.0)));
-    cells[8] = agreement(node, status).1.to_owned();
+    cells[8] = agreement(node).1.to_owned();
     cells
 }
 
 /// The last cell of a row, for a wide and for a narrow table.
-fn agreement(node: &NodeStatus, status: &NetworkStatus) -> (String, &'static str) {
-    let compared = status
-        .agreement
-        .as_ref()
-        .filter(|a| node.compared && a.nodes > 1);
-    match (node.stands_still_seconds, compared) {
-        _ if node.alarm.is_some() => ("ALARM".into(), "ALARM"),
-        (Some(seconds), _) => (format!("no block for {seconds} s"), "STUCK"),
-        (_, Some(a)) if a.agree => (format!("agrees at {}", a.height), "yes"),
-        // The alarm says which node is wrong.
-        (_, Some(_)) if status.nodes.iter().any(|other| other.alarm.is_some()) => ("-".into(), "-"),
-        (_, Some(a)) => (format!("DISAGREES at {}", a.height), "NO"),
-        _ => ("-".into(), "-"),
+fn agreement(node: &NodeStatus) -> (String, &'static str) {
+    let verdict = node.verdict.summary();
+    match node.stands_still_seconds {
+        _ if node.verdict.differs() => (verdict, "NO"),
+        Some(seconds) => (format!("{verdict}, no block for {seconds} s"), "STUCK"),
+        None if node.verdict.agrees() => (verdict, "yes"),
+        None => (verdict, "?"),
     }
 }
 

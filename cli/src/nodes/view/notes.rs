@@ -1,36 +1,62 @@
-//! The sentences below the status table: faults, alarms, problems, notices, fault tolerance, versions and remedies.
+//! The sentences below the status table: differences, faults, problems, notices, fault tolerance and versions.
 //! A small window shows the first ones.
 
 use crate::{
     nodes::{
-        remedies,
+        agreement::text,
         status::{NetworkStatus, NodeStatus, State},
     },
-    output::table::{counted, grouped, visible},
+    output::table::{counted, grouped},
 };
 use client::api::{Absence, AbsentValidator, TestnetFault};
 
 pub(super) fn below_table(status: &NetworkStatus) -> Vec<String> {
-    let mut lines: Vec<String> = status
-        .faults
-        .iter()
-        .map(|fault| format!("FAULT  {fault}"))
-        .collect();
+    let causes = status.verdicts().into_iter().filter_map(|(name, verdict)| {
+        Some((
+            name,
+            format!("{} ({})", verdict.cause()?, verdict.evidence()),
+        ))
+    });
+    let causes = text::by_text(causes).into_iter();
+    let mut lines = Vec::from_iter(causes.map(|(names, cause)| format!("ALARM  {names}: {cause}")));
+    lines.extend(
+        status
+            .certificate_fault
+            .iter()
+            .map(|fault| format!("ALARM  {fault}")),
+    );
+    lines.extend(status.faults.iter().map(|fault| format!("FAULT  {fault}")));
     let mut add = |kind: &str, texts: &dyn Fn(&NodeStatus) -> Vec<String>| {
         let grouped = by_text(status, texts).into_iter();
         lines.extend(grouped.map(|(names, text)| format!("{kind}  {names}: {text}")));
     };
-    add("ALARM", &|node| node.alarm.iter().cloned().collect());
     add("PROBLEM", &|node| {
         // The table says all that is known of a node on this machine.
         let is_remote = node.state == State::Unreachable && node.pid.is_none();
         let failure = node.failure.iter().filter(|_| is_remote);
         (failure.map(ToString::to_string))
             .chain(node.other_chain_text(status.chain_id))
-            .chain(node.problems.iter().cloned())
+            .chain(node.own_problems().cloned())
             .collect()
     });
-    add("NOTICE", &|node| node.notices.clone());
+    add("NOTICE", &|node| {
+        // The table does not explain these two verdicts.
+        let verdict = &node.verdict;
+        let explanation = match node.state {
+            State::Running if node.ready => verdict
+                .why
+                .as_ref()
+                .map(|why| format!("its agreement is unknown: {why}")),
+            State::Unreachable if verdict.agrees() => {
+                Some(format!("{} ({})", verdict.summary(), verdict.evidence()))
+            }
+            _ => None,
+        };
+        explanation
+            .into_iter()
+            .chain(node.notices.clone())
+            .collect()
+    });
     if status.nodes.iter().any(|node| node.state == State::Running) {
         lines.push(format!("fault tolerance: {}", tolerance_text(status)));
         lines.extend(
@@ -48,11 +74,7 @@ pub(super) fn below_table(status: &NetworkStatus) -> Vec<String> {
             .map(|(names, version)| format!("{version} on {names}"));
         lines.push(format!("versions: {}", each.collect::<Vec<_>>().join("; ")));
     }
-    lines.extend(remedies::lines(&status.remedies));
     lines
-        .iter()
-        .map(|line| visible(line).into_owned())
-        .collect()
 }
 
 /// Each text once, with the names of the nodes that have it.
@@ -60,16 +82,8 @@ fn by_text(
     status: &NetworkStatus,
     texts: impl Fn(&NodeStatus) -> Vec<String>,
 ) -> Vec<(String, String)> {
-    let mut found: Vec<(String, String)> = Vec::new();
-    for node in &status.nodes {
-        for text in texts(node) {
-            match found.iter_mut().find(|(_, known)| *known == text) {
-                Some((names, _)) => *names += &format!(", {}", node.name),
-                None => found.push((node.name.clone(), text)),
-            }
-        }
-    }
-    found
+    let nodes = status.nodes.iter();
+    text::by_text(nodes.flat_map(|node| texts(node).into_iter().map(|text| (&*node.name, text))))
 }
 
 fn tolerance_text(status: &NetworkStatus) -> String {
@@ -81,7 +95,11 @@ fn tolerance_text(status: &NetworkStatus) -> String {
     let has_diverged = status
         .nodes
         .iter()
-        .any(|node| node.validator && node.alarm.is_some());
+        .any(|node| node.validator && node.verdict.has_diverged())
+        || status
+            .others
+            .iter()
+            .any(|node| node.validator && node.verdict.has_diverged());
     let mut running = status
         .nodes
         .iter()

@@ -1,7 +1,11 @@
 //! Checks what `tintype status` prints.
 
 use super::*;
-use crate::nodes::status::{Agreement, SnapshotHead};
+use crate::nodes::{
+    agreement::{ComparedRoot, NodeVerdict, RootReference, RootSource, RootVerdict},
+    remedies::NodePlace,
+    status::{Agreement, SnapshotHead},
+};
 use ledger::{
     hash::{ChainId, StateRoot},
     units::Height,
@@ -11,13 +15,26 @@ fn render(status: &NetworkStatus) -> String {
     render_within(status, usize::MAX)
 }
 
+fn compared(root: StateRoot) -> ComparedRoot {
+    ComparedRoot {
+        height: Height(123_456),
+        root: Some(root),
+        expected_root: Some(StateRoot([0xab; 32])),
+        evidence: RootSource::Api,
+        compared_with: RootReference::Certificate,
+    }
+}
+
 fn status() -> NetworkStatus {
     let root = StateRoot([0xab; 32]);
     let height = Height(123_456);
     let node = |index: u16, validator| NodeStatus {
         http: Some(format!("http://127.0.0.1:{}", 26_001 + index)),
         peers: 4,
-        compared: true,
+        verdict: NodeVerdict {
+            result: RootVerdict::Agrees(compared(root)),
+            ..NodeVerdict::default()
+        },
         voting: validator,
         height: Some(height),
         state_root: Some(root),
@@ -37,7 +54,9 @@ fn status() -> NetworkStatus {
             root: Some(root),
             agree: true,
             nodes: 2,
+            certified: true,
         }),
+        certificate_fault: None,
         nodes: vec![node(0, true), node(1, false)],
     }
 }
@@ -52,7 +71,10 @@ fn the_narrow_table_fits_80_columns_with_all_values() {
     for cell in cells {
         assert!(text.contains(cell), "{cell} is not in\n{text}");
     }
-    assert!(text.contains("2 nodes agree at height 123,456"), "{text}");
+    assert!(
+        text.contains("all nodes agree with the certified state (height 123,456"),
+        "{text}"
+    );
     assert_eq!(render_within(&status(), 200), render(&status()));
 }
 
@@ -134,12 +156,12 @@ fn a_syncing_node_shows_its_progress_and_no_agreement() {
         ..Default::default()
     };
     status.nodes[1].height = Some(Height(1103));
-    status.nodes[1].compared = false;
+    status.nodes[1].verdict = NodeVerdict::default();
     status.nodes[1].sync = Some(sync.clone());
     for text in [render(&status), render_within(&status, 79)] {
         let row = text.lines().nth(2).unwrap();
         assert!(row.contains("syncing 1103/1245"), "{text}");
-        assert!(row.ends_with('-'), "{text}");
+        assert!(row.ends_with('?') || row.ends_with("unknown"), "{text}");
     }
     status.nodes[1].sync = Some(client::api::SyncProgress {
         bytes_done: 30,
@@ -155,12 +177,15 @@ fn height_and_agreement_stay_at_40_columns() {
     status.nodes[0].name = "a-node-with-a-name-that-fills-a-whole-line".into();
     status.nodes[1].state = State::Unreachable;
     let text = render_within(&status, 39);
-    assert!(width(&text) <= 39, "{text}");
+    assert!(width(&parts_within(&status, 39).table) <= 39, "{text}");
     assert!(
         text.lines().nth(1).unwrap().ends_with("123,456  yes"),
         "{text}"
     );
-    assert!(text.contains("2 nodes agree at height 123,456"), "{text}");
+    assert!(
+        text.contains("all nodes agree with the certified state (height 123,456"),
+        "{text}"
+    );
 }
 
 #[test]
@@ -179,5 +204,38 @@ fn the_live_view_fits_every_window() {
                 assert!(text.contains("agree"), "{text}");
             }
         }
+    }
+}
+
+#[test]
+fn one_diverged_node_of_a_hundred_keeps_its_cause_and_remedy_at_80_by_24() {
+    let mut status = status();
+    let numbered = |number| NodeStatus {
+        name: format!("node{number}"),
+        problems: vec![format!("problem {}", number % 30)],
+        ..status.nodes[0].clone()
+    };
+    status.nodes = (0..100).map(numbered).collect();
+    status.nodes[77].verdict.result = RootVerdict::Differs(compared(StateRoot([0xcd; 32])));
+    let restart = client::api::RemedyKind::Restart.into();
+    status.remedies = vec![NodePlace::Remote.advice("node77", restart)];
+
+    let lines = live::screen(&status, "Press Ctrl-C to stop all nodes", 79, 23);
+    let text = lines.join(" ");
+    assert!(
+        lines[0].starts_with("node77 differs from the certified state"),
+        "{text}"
+    );
+    let first_row = lines.iter().find(|line| line.contains("running")).unwrap();
+    assert!(
+        first_row.starts_with("node77") && first_row.contains("cdcdcdcd"),
+        "{text}"
+    );
+    for part in [
+        "certified abababababab",
+        "REMEDY  node77",
+        "tintype node --dir",
+    ] {
+        assert!(text.contains(part), "{part} is not in {text}");
     }
 }

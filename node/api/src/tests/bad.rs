@@ -74,6 +74,7 @@ const BAD_REQUESTS: [(&str, u16, &str); 60] = [
     ("/v1/blocks/99", 404, "future_height"),
     ("/v1/blocks/12345678", 404, "future_height"),
     ("/v1/blocks/{hash}", 404, "not_found"),
+    ("/v1/attestations?height=x", 400, "bad_request"),
     ("/v1/roots/x", 400, "bad_request"),
     ("/v1/roots/99", 404, "future_height"),
     ("/v1/roots/1", 410, "pruned"),

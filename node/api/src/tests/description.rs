@@ -64,6 +64,7 @@ const PATHS: [&str; 47] = [
     "/v1/snapshots/{height}",
     "/v1/snapshots/{height}/chunks/{id}",
     "/v1/roots/{height}",
+    "/v1/attestations",
     "/v1/events",
     "/v1/network",
     "/v1/outages",

@@ -44,7 +44,7 @@ use index::TransactionIndex;
 use kept_headers::KeptHeaders;
 use ledger::{
     block::{CertifiedHeader, CommittedBlock},
-    envelope::AttestedRoot,
+    envelope::Attestation,
     genesis::Genesis,
     hash::{StateRoot, TxId, ValidatorSetHash},
     keys::PublicKey,
@@ -323,9 +323,21 @@ impl ChainView {
     }
 
     /// Compares the root that a validator attests with this node's own.
-    pub fn record_attestation(&self, node: PublicKey, claim: AttestedRoot, alarms: &Alarms) {
-        let difference = lock(&self.attestations).record(node, claim);
+    pub fn record_attestation(&self, attestation: Attestation, alarms: &Alarms) {
+        let difference = lock(&self.attestations).record(attestation);
         self.report(difference, alarms);
+    }
+
+    /// Keeps this node's own attestation for clients.
+    pub fn keep_attestation(&self, attestation: Attestation) {
+        lock(&self.attestations).keep(attestation);
+    }
+
+    /// The newest attestation of each validator, up to `height`.
+    pub fn attestations(&self, height: Height) -> Vec<Attestation> {
+        let mut newest = lock(&self.attestations).newest(height);
+        newest.retain(|attestation| self.is_validator(&attestation.node));
+        newest
     }
 
     /// Compares this node's root with those that validators have attested.

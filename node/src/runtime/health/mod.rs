@@ -250,10 +250,7 @@ impl<'a> Health<'a> {
         differing.retain(|_| self.services.alarms.diverged().is_none());
         let problem = |(key, height): (PublicKey, Height)| {
             let name = self.services.alarms.label_of(&key.address());
-            format!(
-                "validator {name} {ANOTHER_ROOT} at height {height}. Compare the states with \
-                 `tintype diff`, and restart the node that has diverged"
-            )
+            format!("validator {name} {ANOTHER_ROOT} at height {height}")
         };
         differing.into_iter().map(problem).collect()
     }

@@ -17,10 +17,10 @@ use crate::{
 use ledger::{
     block::CertifiedHeader,
     certificate::{SignedContent, Vote, VoteKind},
-    envelope::AttestedRoot,
+    envelope::{Attestation, AttestedRoot},
     genesis::{Genesis, PROTOCOL_VERSION},
     hash::{ChainId, StateRoot},
-    keys::SecretKey,
+    keys::{SecretKey, Signature},
     units::{Height, Power, Round},
 };
 use node_folder::test_chain::Chain;
@@ -305,7 +305,12 @@ async fn a_validator_with_another_root_is_a_problem_until_it_agrees() {
     for (height, attested, problems) in [(2, 9, 1), (3, 1, 0)] {
         let (height, root) = (Height(height), StateRoot([attested; 32]));
         chain.record_own_root(height, StateRoot([1; 32]), &services.alarms);
-        chain.record_attestation(validator, AttestedRoot { height, root }, &services.alarms);
+        let attestation = Attestation {
+            claim: AttestedRoot { height, root },
+            node: validator,
+            signature: Signature([0; 64]),
+        };
+        chain.record_attestation(attestation, &services.alarms);
         let found = node.health().diagnosis().problems.concat();
         assert_eq!(found.matches(ANOTHER_ROOT).count(), problems, "{found}");
     }

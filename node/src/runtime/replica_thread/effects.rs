@@ -197,6 +197,7 @@ impl EffectHandler {
             None => Attestation::new(&self.key, &id.chain_id, claim),
         };
         let bytes = codec::encode(&attestation);
+        self.services.chain.keep_attestation(attestation);
         if let Err(error) = self.services.network.publish(Channel::Attestations, bytes) {
             tracing::warn!(%error, "cannot publish this node's state root");
         }

@@ -8,6 +8,7 @@ use crate::handle::{
 };
 use ledger::{
     block::{CertifiedHeader, CommittedBlock},
+    envelope::Attestation,
     genesis::Genesis,
     hash::{Address, Hash, StateRoot, TxId, ValidatorSetHash},
     keys::PublicKey,
@@ -91,6 +92,10 @@ impl Backend for FakeNode {
 
     fn last_vote_age(&self, _: &PublicKey) -> Option<Duration> {
         None
+    }
+
+    fn attestations(&self, _: Height) -> Vec<Attestation> {
+        Vec::new()
     }
 
     fn why_abandoned(&self) -> Option<String> {

@@ -1,4 +1,5 @@
-//! Compares the state roots that nodes attest at snapshot heights with this node's own. Pure.
+//! Compares the state roots that nodes attest at snapshot heights with this node's own, and keeps them
+//! with their signatures for clients. Pure.
 //!
 //! At every snapshot height, each node signs and gossips its state root. A node that finds that its state has diverged attests it at that
 //! very height. An attestation for a height that this node has not reached waits until it has. A node with another root is reported once,
@@ -7,7 +8,7 @@
 //! Everything is bounded: the heights that can be compared, the nodes, the attestations stored for each node, and the attestations
 //! checked for each node.
 
-use ledger::{envelope::AttestedRoot, hash::StateRoot, keys::PublicKey, units::Height};
+use ledger::{envelope::Attestation, hash::StateRoot, keys::PublicKey, units::Height};
 use std::collections::BTreeMap;
 
 /// How many of this node's own roots are remembered. Every height is, since a node that has diverged attests its root at once.
@@ -28,7 +29,7 @@ pub struct Difference {
 #[derive(Debug, Default)]
 pub struct Attestations {
     own: BTreeMap<Height, StateRoot>,
-    attested_roots: BTreeMap<PublicKey, BTreeMap<Height, StateRoot>>,
+    attested_roots: BTreeMap<PublicKey, BTreeMap<Height, Attestation>>,
     /// Nodes whose last comparable attestation was another root, and its height.
     pub differing: BTreeMap<PublicKey, Height>,
     /// Attestations that agreed with this node.
@@ -47,7 +48,9 @@ impl Attestations {
         let attested: Vec<(PublicKey, StateRoot)> = self
             .attested_roots
             .iter()
-            .filter_map(|(node, attested_roots)| Some((*node, *attested_roots.get(&height)?)))
+            .filter_map(|(node, attested_roots)| {
+                Some((*node, attested_roots.get(&height)?.claim.root))
+            })
             .collect();
         attested
             .into_iter()
@@ -88,34 +91,44 @@ impl Attestations {
     }
 
     /// Records an attestation whose signature was verified.
-    pub fn record(&mut self, node: PublicKey, claim: AttestedRoot) -> Option<Difference> {
-        let AttestedRoot {
-            height,
-            root: other_root,
-        } = claim;
+    pub fn record(&mut self, attestation: Attestation) -> Option<Difference> {
+        let (node, claim) = (attestation.node, attestation.claim);
+        let replaced = self.keep(attestation);
+        if replaced.is_some_and(|replaced| replaced.claim == claim) {
+            return None;
+        }
+        let own_root = *self.own.get(&claim.height)?;
+        self.compare(node, claim.height, own_root, claim.root)
+    }
+
+    /// Stores an attestation without comparing it. Returns the one that it replaces.
+    pub fn keep(&mut self, attestation: Attestation) -> Option<Attestation> {
+        let node = attestation.node;
         if self.attested_roots.len() >= NODES_MAX && !self.attested_roots.contains_key(&node) {
             // With so many nodes, some have ceased to be validators. Forget the one whose last attestation is for the lowest height.
-            let last = |attested_roots: &BTreeMap<Height, StateRoot>| {
-                attested_roots.last_key_value().map(|(h, _)| *h)
-            };
             let oldest = self
                 .attested_roots
                 .iter()
-                .min_by_key(|(_, attested_roots)| last(attested_roots));
+                .min_by_key(|(_, attested_roots)| attested_roots.keys().last());
             let oldest = oldest.map(|(node, _)| *node)?;
             self.attested_roots.remove(&oldest);
             self.differing.remove(&oldest);
         }
         let attested_roots = self.attested_roots.entry(node).or_default();
-        if attested_roots.get(&height) == Some(&other_root) {
-            return None;
-        }
-        attested_roots.insert(height, other_root);
+        let replaced = attested_roots.insert(attestation.claim.height, attestation);
         while attested_roots.len() > ROOTS_PER_NODE_MAX {
             attested_roots.pop_first();
         }
-        let own_root = *self.own.get(&height)?;
-        self.compare(node, height, own_root, other_root)
+        replaced
+    }
+
+    /// The newest attestation of each node, up to `height`.
+    pub fn newest(&self, height: Height) -> Vec<Attestation> {
+        self.attested_roots
+            .values()
+            .filter_map(|of_node| of_node.range(..=height).next_back())
+            .map(|(_, attestation)| attestation.clone())
+            .collect()
     }
 }
 

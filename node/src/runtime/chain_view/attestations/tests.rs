@@ -1,7 +1,10 @@
 //! Checks how attested roots are compared, and that they take limited memory.
 
 use super::*;
-use ledger::keys::SecretKey;
+use ledger::{
+    envelope::AttestedRoot,
+    keys::{SecretKey, Signature},
+};
 
 const RIGHT: StateRoot = StateRoot([1; 32]);
 const WRONG: StateRoot = StateRoot([2; 32]);
@@ -10,9 +13,13 @@ fn node(n: u8) -> PublicKey {
     SecretKey::from_seed([n; 32]).public_key()
 }
 
-fn attested(height: u64, root: StateRoot) -> AttestedRoot {
+fn attested(node: PublicKey, height: u64, root: StateRoot) -> Attestation {
     let height = Height(height);
-    AttestedRoot { height, root }
+    Attestation {
+        claim: AttestedRoot { height, root },
+        node,
+        signature: Signature([7; 64]),
+    }
 }
 
 fn differs(n: u8, height: u64) -> Difference {
@@ -27,32 +34,32 @@ fn differs(n: u8, height: u64) -> Difference {
 #[test]
 fn a_node_that_differs_is_reported_once_whichever_root_came_first() {
     let mut attestations = Attestations::default();
-    assert_eq!(attestations.record(node(1), attested(10, WRONG)), None);
-    assert_eq!(attestations.record(node(2), attested(10, RIGHT)), None);
+    assert_eq!(attestations.record(attested(node(1), 10, WRONG)), None);
+    assert_eq!(attestations.record(attested(node(2), 10, RIGHT)), None);
     assert_eq!(attestations.record_own(Height(10), RIGHT), [differs(1, 10)]);
     assert_eq!(
-        attestations.record(node(1), attested(10, WRONG)),
+        attestations.record(attested(node(1), 10, WRONG)),
         None,
         "already reported"
     );
     assert_eq!(
-        attestations.record(node(3), attested(10, WRONG)),
+        attestations.record(attested(node(3), 10, WRONG)),
         Some(differs(3, 10))
     );
-    assert_eq!(attestations.record(node(4), attested(10, RIGHT)), None);
+    assert_eq!(attestations.record(attested(node(4), 10, RIGHT)), None);
     assert_eq!(attestations.agreed_total, 2);
 
     attestations.record_own(Height(20), RIGHT);
     attestations.record_own(Height(30), RIGHT);
     attestations.record_own(Height(40), RIGHT);
     assert_eq!(
-        attestations.record(node(1), attested(20, WRONG)),
+        attestations.record(attested(node(1), 20, WRONG)),
         None,
         "known to differ"
     );
-    assert_eq!(attestations.record(node(1), attested(30, RIGHT)), None);
+    assert_eq!(attestations.record(attested(node(1), 30, RIGHT)), None);
     assert_eq!(
-        attestations.record(node(1), attested(40, WRONG)),
+        attestations.record(attested(node(1), 40, WRONG)),
         Some(differs(1, 40)),
         "anew"
     );
@@ -66,7 +73,7 @@ fn a_node_can_attest_each_height_once_and_only_near_this_nodes_height() {
     for height in 0..10_000 {
         for root in [RIGHT, WRONG, RIGHT] {
             if attestations.is_worth_checking(&node(1), Height(height), newest) {
-                attestations.record(node(1), attested(height, root));
+                attestations.record(attested(node(1), height, root));
                 checked += 1;
             }
         }
@@ -83,7 +90,7 @@ fn a_node_can_attest_each_height_once_and_only_near_this_nodes_height() {
 fn memory_is_bounded() {
     let mut attestations = Attestations::default();
     for height in 0..2_000 {
-        attestations.record(node(1), attested(height, WRONG));
+        attestations.record(attested(node(1), height, WRONG));
         attestations.record_own(Height(height), RIGHT);
     }
     assert_eq!(
@@ -94,7 +101,20 @@ fn memory_is_bounded() {
     for n in 0..u16::try_from(NODES_MAX + 10).unwrap() {
         let mut seed = [0; 32];
         seed[..2].copy_from_slice(&n.to_be_bytes());
-        attestations.record(SecretKey::from_seed(seed).public_key(), attested(1, WRONG));
+        attestations.record(attested(SecretKey::from_seed(seed).public_key(), 1, WRONG));
     }
     assert_eq!(attestations.attested_roots.len(), NODES_MAX);
+}
+
+#[test]
+fn the_newest_attestation_up_to_a_height_is_served() {
+    let mut attestations = Attestations::default();
+    for height in [10, 20, 30] {
+        attestations.record(attested(node(1), height, RIGHT));
+    }
+    assert_eq!(attestations.newest(Height(9)), []);
+    assert_eq!(
+        attestations.newest(Height(29)),
+        [attested(node(1), 20, RIGHT)]
+    );
 }

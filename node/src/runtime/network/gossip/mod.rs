@@ -157,7 +157,7 @@ fn check_attestation(context: &GossipContext<'_>, alarms: &Alarms, gossip: &Goss
     if !chain.needs_attestation(&node, height) {
         return context.drop_gossip(gossip, DropReason::Superfluous);
     }
-    let Ok(Attestation { claim, .. }) = attestation.verify(&context.id.chain_id) else {
+    let Ok(attestation) = attestation.verify(&context.id.chain_id) else {
         return context.drop_gossip(gossip, DropReason::Forged);
     };
     let from = context.network.key_of(gossip.from);
@@ -170,5 +170,5 @@ fn check_attestation(context: &GossipContext<'_>, alarms: &Alarms, gossip: &Goss
         Verdict::Keep
     };
     context.network.verdict(gossip.id, gossip.from, verdict);
-    chain.record_attestation(node, claim, alarms);
+    chain.record_attestation(attestation, alarms);
 }

@@ -24,10 +24,11 @@ use crate::{
     },
 };
 use ledger::{
+    envelope::Attestation,
     genesis::Genesis,
     keys::PublicKey,
     state::{FailedOperation, State},
-    units::TimestampMs,
+    units::{Height, TimestampMs},
 };
 use tokio::sync::broadcast;
 
@@ -142,6 +143,10 @@ impl Backend for Services {
 
     fn last_vote_age(&self, validator: &PublicKey) -> Option<std::time::Duration> {
         Some(self.absence.last_vote_at(&validator.address())?.elapsed())
+    }
+
+    fn attestations(&self, height: Height) -> Vec<Attestation> {
+        self.chain.attestations(height)
     }
 
     fn outages(&self) -> Outages {

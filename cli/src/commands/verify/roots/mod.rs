@@ -1,69 +1,75 @@
 //! `tintype verify roots`: compares the state roots of all nodes, and names those that it could not.
 
-use super::certified_root;
+mod report;
+
 use crate::{
     failure::{Exit, Failure, Result},
+    governance::changes::validator_names,
+    names::Names,
     nodes::{
         KnownNode, Selection,
+        agreement::{Certifier, RootVerdict, UnknownReason, text},
         context::Context,
-        others,
-        roots::{NodeRoot, Roots, compare_nodes},
+        proofs::proof_checker,
+        roots::{Roots, compare_nodes},
     },
-    output::table::{counted, table},
 };
-use ledger::{text::secrets::without_passwords, units::Height};
+use client::paths;
+use ledger::{light::Checkpoint, text::secrets::without_passwords, units::Height};
+use report::report;
 use std::time::Duration;
 
 /// How long the other nodes get for a block that one node has just committed.
 const NEW_BLOCK_DELAY: Duration = Duration::from_secs(2);
-/// A busy chain makes a few blocks while its nodes are asked.
-const BEHIND_BLOCKS_MIN: u64 = 20;
+const VERIFY_CHAIN: &str =
+    "run `tintype verify chain`, which shows a false header or both branches of a fork";
 
 /// # Errors
 /// Exit code 4 if nodes disagree or cannot be compared, 5 if one does not answer. The nodes of a
 /// testnet are stopped at will, so those are only named.
-pub fn run(context: &Context, height: Option<Height>) -> Result {
+pub fn run(context: &Context, height: Option<Height>, trust: Option<Checkpoint>) -> Result {
     let selection = context.selection()?;
+    let certifier = Certifier::of_folder(&context.dir, trust)?;
     let is_alone = |roots: &Roots| has_several(&selection, roots) && roots.distinct() < 2;
-    let mut roots = compare_nodes(&selection, height)?;
+    let mut roots = compare_nodes(&selection, height, certifier.as_ref())?;
     if is_alone(&roots) && roots.nodes.len() > 1 {
         std::thread::sleep(NEW_BLOCK_DELAY);
-        roots = compare_nodes(&selection, height)?;
+        roots = compare_nodes(&selection, height, certifier.as_ref())?;
     }
-    if roots.distinct() == 1 {
-        compare_with_certificate(context, &selection, &mut roots);
-    }
+    name_signers(context, &selection, &mut roots);
     let Some(failure) = failure(&selection, &roots, is_alone(&roots)) else {
-        context.out.result(&roots, || text(&roots));
+        context.out.result(&roots, || report(&roots));
         return Ok(());
     };
-    context.out.text(&text(&roots));
+    context.out.text(&report(&roots));
     let has_compared = roots.distinct() > 1 || roots.certificate.is_some();
     roots.agree &= failure.exit == Exit::Unreachable && has_compared;
     Err(failure.with_details(&roots))
 }
 
-fn compare_with_certificate(context: &Context, selection: &Selection, roots: &mut Roots) {
-    let Some(only) = roots.nodes.iter().find(|node| node.root.is_some()) else {
+fn name_signers(context: &Context, selection: &Selection, roots: &mut Roots) {
+    let Some(certificate) = &mut roots.certificate else {
         return;
     };
-    let is_it = |node: &&KnownNode| without_passwords(node.name()) == only.name;
-    let client = selection
-        .nodes
-        .iter()
-        .find(is_it)
-        .and_then(|node| node.client().ok());
-    roots.certificate =
-        client.and_then(|client| certified_root::fetch(context, &client, roots.height));
-    let differs = roots
-        .certificate
-        .iter()
-        .any(|certified| Some(certified.root) != only.root);
-    // A diverged node does not store the certificate that it has failed to match.
-    if differs || only.diverged {
-        roots.agree = false;
-        roots.root = None;
+    let names_on_chain = || {
+        let healthy = roots.nodes.iter().find(|node| node.verdict.agrees())?;
+        let is_it = |node: &&KnownNode| without_passwords(node.name()) == healthy.name;
+        let client = selection.nodes.iter().find(is_it)?.client().ok()?;
+        let checker = proof_checker(&context.dir, &client).ok()?;
+        let answer = client
+            .get(&format!("{}?proof=true", paths::VALIDATORS))
+            .ok()?;
+        validator_names(context, &client, &checker, &answer).ok()
+    };
+    let mut names = Names::of(&context.dir);
+    if let Some(given) = names_on_chain() {
+        names = names.with_validators(given);
     }
+    let addresses = certificate.signer_addresses.iter();
+    certificate.signers = addresses
+        .map(|address| names.name_or_prefix(address))
+        .collect();
+    certificate.signers.sort();
 }
 
 /// Whether more than one node is expected to have the whole state.
@@ -78,21 +84,21 @@ fn has_several(selection: &Selection, roots: &Roots) -> bool {
 
 fn failure(selection: &Selection, roots: &Roots, is_alone: bool) -> Option<Failure> {
     let height = roots.height;
-    let reasons: Vec<String> = (roots.left_out.iter())
-        .map(|node| format!("{}: {}", node.name, node.why))
-        .collect();
-    let reasons = reasons.join("; ");
+    let reasons = text::reasons(roots.left_out.iter().map(|node| (&*node.name, &*node.why)));
     let catch_up =
         "start the other nodes or let them catch up; `tintype status` shows their heights";
     if !roots.agree {
         let help = help_for_difference(selection, roots);
-        let message = format!("state roots differ at height {height}");
+        let message = text::causes(&roots.verdicts());
         return Some(Failure::new(Exit::Disagreement, "roots_differ", message).help(help));
     }
     if roots.left_out.iter().any(|node| node.has_other_chain) {
         let help = "check its URL with `tintype remote list`, and its genesis.json";
         let message = format!("not compared: {reasons}");
         return Some(Failure::new(Exit::Disagreement, "other_chain", message).help(help));
+    }
+    if let Some(failure) = not_compared(roots, catch_up) {
+        return Some(failure);
     }
     // A validator that was found and does not answer is no reason to report a disagreement.
     let lacks_answers =
@@ -114,87 +120,70 @@ fn failure(selection: &Selection, roots: &Roots, is_alone: bool) -> Option<Failu
                 .help("see `tintype status`, or name other nodes with --node"),
         );
     }
-    if !roots.not_compared.is_empty() {
-        let names = roots.not_compared.join(", ");
-        let message = format!("no height in common with the other nodes: {names}");
-        return Some(Failure::new(Exit::Disagreement, "not_compared", message).help(catch_up));
-    }
     let is_needed = |node: &KnownNode| {
         let may_stop = matches!(node, KnownNode::OfTestnet(_)) && !selection.is_given;
         !may_stop && roots.missing.iter().any(|name| name == node.name())
     };
     selection.nodes.iter().any(is_needed).then(|| {
-        let (agreeing, all) = (roots.with_root().len(), selection.nodes.len());
-        let message = format!("only {agreeing} of {all} nodes were compared; {reasons}");
+        let (answering, all) = (roots.nodes.len(), selection.nodes.len());
+        let message = format!("only {answering} of {all} nodes have answered; {reasons}");
         Failure::unreachable(message).help("start the node, or name the others with --node")
     })
 }
 
-fn help_for_difference(selection: &Selection, roots: &Roots) -> String {
-    let diverged = roots.nodes.iter().find(|node| node.diverged);
-    let healthy = roots
-        .nodes
-        .iter()
-        .find(|node| !node.diverged && node.root.is_some());
-    let (Some(diverged), Some(healthy)) = (diverged, healthy) else {
-        return "compare the states with `tintype diff NODE NODE`, and check a node's blocks with `tintype verify ledger NAME`".into();
+/// The error for nodes that answer, and still are not known to agree with the others.
+fn not_compared(roots: &Roots, catch_up: &'static str) -> Option<Failure> {
+    let failed = |message: String| Failure::new(Exit::Disagreement, "not_compared", message);
+    if let Some(fault) = &roots.certificate_fault {
+        return Some(failed(fault.clone()).help(VERIFY_CHAIN));
+    }
+    let nodes = Vec::from_iter(
+        roots
+            .nodes
+            .iter()
+            .filter(|node| roots.not_compared.contains(&node.name)),
+    );
+    let help = match nodes.first()?.verdict.result {
+        RootVerdict::Unknown {
+            reason: UnknownReason::NoCertificate,
+        } => {
+            "add a node that has the headers with --node, or pass a recent block with --trust HEIGHT:HASH"
+        }
+        _ => catch_up,
     };
-    format!(
-        "list the differences with `tintype diff {} {}`, and then {}",
-        healthy.name,
-        diverged.name,
-        selection.repair_advice(&diverged.name)
-    )
+    let reasons = text::reasons(nodes.iter().map(|node| {
+        let why = node.verdict.why.as_deref();
+        (
+            &*node.name,
+            why.unwrap_or("no height in common with the other nodes"),
+        )
+    }));
+    Some(failed(format!("not compared: {reasons}")).help(help))
 }
 
-fn text(roots: &Roots) -> String {
-    let newest = roots.nodes.iter().map(|node| node.latest).max();
-    let row = |node: &NodeRoot| {
-        let behind = newest.unwrap_or_default().0 - node.latest.0;
-        let behind = (behind >= BEHIND_BLOCKS_MIN).then(|| counted(behind, "block") + " behind");
-        let twin = node.same_as.as_ref();
-        let twin = twin.map(|other| format!("the same node as {other}"));
-        let diverged = node.diverged.then(|| "has diverged".to_owned());
-        let notes: Vec<String> = [diverged, node.why.clone(), behind, twin]
-            .into_iter()
-            .flatten()
-            .collect();
-        let root = node.root.or(node.agrees_at.map(|other| other.root));
-        let root = root.map_or("-".into(), |root| root.to_string());
-        vec![node.name.clone(), root, notes.join("; ")]
+fn help_for_difference(selection: &Selection, roots: &Roots) -> String {
+    if roots.certificate_fault.is_some() {
+        return VERIFY_CHAIN.into();
+    }
+    let verdicts = roots.verdicts();
+    let Some(&(wrong, _)) = verdicts.iter().find(|(_, verdict)| verdict.has_diverged()) else {
+        return "only a certificate shows who is right: set --dir to the folder with the chain's genesis.json, or pass --trust".into();
     };
-    let mut rows: Vec<Vec<String>> = roots.nodes.iter().map(row).collect();
-    let left_out = roots.left_out.iter();
-    rows.extend(left_out.map(|node| vec![node.name.clone(), "-".into(), node.why.clone()]));
-    let with_root = rows.iter().filter(|row| row[1] != "-").count();
-    let verdict = if !roots.agree && roots.distinct() == 1 {
-        "the node's state root differs from the certified one".into()
-    } else if !roots.agree {
-        "the nodes have different state roots".into()
-    } else if let Some(certificate) = &roots.certificate
-        && with_root == roots.with_root().len()
+    let repair = selection.repair_advice(wrong);
+    let answers = roots.nodes.iter().any(|node| node.name == wrong);
+    match roots
+        .nodes
+        .iter()
+        .find(|node| node.verdict.agrees() && node.root.is_some())
     {
-        format!(
-            "only one node has answered for this height; it agrees with the certificate signed by {}",
-            certificate.signers.join(", ")
-        )
-    } else if rows.len() == 1 {
-        "only one node was asked, nothing to compare; name others with --node or `tintype remote add`".into()
-    } else if roots.distinct() == 1 && with_root == roots.with_root().len() {
-        "only one node has a state root, nothing to compare".into()
-    } else if with_root < rows.len() {
-        let without = rows.iter().filter(|row| row[1] == "-");
-        let without: Vec<&str> = without.map(|row| row[0].as_str()).collect();
-        let (all, without) = (rows.len(), without.join(", "));
-        format!("{with_root} of {all} nodes agree, no state root from {without}")
-    } else if roots.others.iter().any(|other| other.agrees != Some(true)) {
-        format!("{with_root} nodes agree; for the other nodes, see below")
-    } else {
-        "all nodes agree".to_owned()
-    };
-    let table = table(&["NODE", "STATE-ROOT", ""], &rows);
-    let others = others::text(&roots.others);
-    format!("height {}: {verdict}\n{table}{others}", roots.height)
+        Some(healthy) if answers => {
+            format!(
+                "list the differences with `tintype diff {} {wrong}`, and then {repair}",
+                healthy.name
+            )
+        }
+        _ => repair,
+    }
 }
 
 #[cfg(test)]
@@ -224,10 +213,10 @@ mod tests {
         let mut selection = Selection::of(folder.path(), &[paris.url().to_owned()]).unwrap();
         let all = std::iter::once(&paris).chain(others.iter().copied());
         selection.nodes = all.cloned().map(KnownNode::Remote).collect();
-        let roots = compare_nodes(&selection, None).unwrap();
+        let roots = compare_nodes(&selection, None, None).unwrap();
         let is_alone = has_several(&selection, &roots) && roots.distinct() < 2;
         let failure = failure(&selection, &roots, is_alone);
-        (text(&roots), failure.map(|f| f.code.into_owned()))
+        (report(&roots), failure.map(|f| f.code.into_owned()))
     }
 
     #[test]
@@ -239,14 +228,22 @@ mod tests {
         let slow = at("oslo", "oslo", 40, "00");
         for (others, part, code) in [
             (&[][..], "only one node was asked", None),
-            (&[&rome], "height 100: all nodes agree", None),
+            (
+                &[&rome],
+                "all nodes agree with each other, without a certificate",
+                None,
+            ),
             (&[&rome, &slow], "60 blocks behind", None),
             (
                 &[&rome, &dead],
-                "2 of 3 nodes agree, no state root from bern",
+                "the state of bern is unknown; 2 of 3 nodes agree",
                 Some("unreachable"),
             ),
-            (&[&dead], "nothing to compare", Some("not_compared")),
+            (
+                &[&dead],
+                "no other node has height 100",
+                Some("not_compared"),
+            ),
             (&[&twin], "the same node as paris", Some("not_compared")),
             (&[&rome, &stranger], "runs chain cdcd", Some("other_chain")),
         ] {

@@ -1,0 +1,395 @@
+//! Gathers the evidence for the verdicts, with about one request for each node.
+//!
+//! 1. Each node's status has its newest root. A node that is further ahead supplies its own root
+//!    and the certificate for that height, so a fork shows between nodes at different heights.
+//! 2. Validators that do not answer are represented by their attestations.
+//! 3. All nodes are asked for their root at one common height.
+
+use super::{
+    AnsweringNode, ComparisonOptions, ComparisonRole, JudgedNode, NodeToCompare, NodeVerdict,
+    RootComparison, SOURCES_MAX,
+    certificates::{Certification, Uncertified},
+    hidden,
+    surveyed::{NO_STATE, SurveyedNode},
+    verdict::{RootEvidence, RootSource, RootVerdict, UnknownReason},
+};
+use crate::nodes::ask_all;
+use client::api::ListedNode;
+use ledger::{keys::PublicKey, light::LightBlock, units::Height};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
+
+pub(super) struct Survey<'a> {
+    options: ComparisonOptions<'a>,
+    nodes: Vec<SurveyedNode>,
+    added: Vec<ListedNode>,
+    blocks: BTreeMap<Height, Certification>,
+}
+
+impl<'a> Survey<'a> {
+    pub fn new(given: Vec<NodeToCompare>, mut options: ComparisonOptions<'a>) -> Self {
+        let mut nodes = Vec::new();
+        for node in given {
+            nodes.push(SurveyedNode::new(node, &nodes, options.height));
+        }
+        // With --node, the nodes may run another chain than the folder.
+        if let Some(first) = nodes.iter().find_map(SurveyedNode::answer) {
+            let chain = first.document.status.chain_id;
+            options.certifier = options.certifier.filter(|one| one.applies_to(chain));
+        }
+        Self {
+            options,
+            nodes,
+            added: Vec::new(),
+            blocks: BTreeMap::new(),
+        }
+    }
+
+    pub fn run(mut self) -> RootComparison {
+        match self.options.height {
+            Some(height) => self.ask_everybody(height),
+            None => self.compare_newest_roots(),
+        }
+        self.certify_claims();
+        self.add_validators();
+        self.add_attestations();
+        self.certify_claims();
+        let height = self.options.height.or_else(|| self.common_height());
+        if let Some(height) = height {
+            self.ask_everybody(height);
+            self.certify_claims();
+            self.detect_fork(height);
+        }
+        self.finish(height)
+    }
+
+    /// The nodes that answer, with their indexes. The best source for `height` comes first.
+    fn ranked(&self, height: Height) -> Vec<(usize, &AnsweringNode)> {
+        let answering = self.nodes.iter().enumerate();
+        let mut ranked =
+            Vec::from_iter(answering.filter_map(|(at, node)| Some((at, node.answer()?))));
+        ranked.sort_by_key(|(at, answer)| {
+            let status = &answer.document.status;
+            let is_healthy = status.ready && status.spaces.is_empty();
+            Reverse((
+                answer.keeps(height),
+                self.nodes[*at].is_selected(),
+                is_healthy,
+                status.height,
+            ))
+        });
+        ranked
+    }
+
+    fn sources(&self, height: Height) -> Vec<&AnsweringNode> {
+        self.ranked(height)
+            .into_iter()
+            .map(|(_, answer)| answer)
+            .collect()
+    }
+
+    fn claimed_heights(&self) -> BTreeSet<Height> {
+        let claims = self.nodes.iter().map(|node| &node.claims);
+        claims
+            .flat_map(|one| one.roots.keys().copied().chain(one.diverged_at))
+            .collect()
+    }
+
+    fn ask_everybody(&mut self, height: Height) {
+        let answers = ask_all(&self.nodes, |node| node.root(height));
+        for (node, answer) in self.nodes.iter_mut().zip(answers) {
+            node.record(height, answer);
+        }
+    }
+
+    fn compare_newest_roots(&mut self) {
+        for node in &mut self.nodes {
+            if let Some(height) = node.claims.diverged_at {
+                node.record(height, node.root(height));
+            }
+        }
+        let found = ask_all(&Vec::from_iter(self.claimed_heights()), |&height| {
+            let ranked = self.ranked(height).into_iter();
+            let ahead = ranked.filter(|(_, answer)| answer.document.status.height > height);
+            ahead
+                .take(SOURCES_MAX)
+                .find_map(|(at, answer)| Some((at, height, answer.root(height).ok()?)))
+        });
+        for (at, height, root) in found.into_iter().flatten() {
+            self.nodes[at].record(height, Ok(root));
+        }
+    }
+
+    fn certify_claims(&mut self) {
+        let Some(certifier) = self.options.certifier else {
+            return;
+        };
+        let mut heights = Vec::from_iter(self.claimed_heights());
+        heights.retain(|height| {
+            *height >= certifier.first_height && !self.blocks.contains_key(height)
+        });
+        let blocks = ask_all(&heights, |&height| {
+            certifier.certify(height, &self.sources(height))
+        });
+        self.blocks.extend(heights.into_iter().zip(blocks));
+    }
+
+    fn block(&self, height: Height) -> Option<&LightBlock> {
+        self.blocks.get(&height)?.as_ref().ok()
+    }
+
+    fn newest_block(&self) -> Option<&LightBlock> {
+        self.blocks.values().flatten().next_back()
+    }
+
+    /// The validators of the newest certified block whose keys no node of the survey has.
+    fn missing_validators(&self) -> Option<Vec<ListedNode>> {
+        let (certifier, block) = (self.options.certifier?, self.newest_block()?);
+        let mut keys = Vec::from_iter(block.validators.iter().map(|one| one.public_key));
+        keys.retain(|key| self.nodes.iter().all(|one| one.node.key != Some(*key)));
+        let source = *self.sources(block.header.height).first()?;
+        (!keys.is_empty()).then(|| hidden::listed(&keys, certifier, source))
+    }
+
+    fn add_validators(&mut self) {
+        if !self.options.adds_validators && self.nodes.iter().all(|one| one.node.key.is_some()) {
+            return;
+        }
+        for listed in self.missing_validators().unwrap_or_default() {
+            let name = listed
+                .name
+                .clone()
+                .unwrap_or_else(|| listed.node_key.to_bech32());
+            let mut given = self.nodes.iter_mut().map(|one| &mut one.node);
+            // A remote that has never answered is known only by its name.
+            if let Some(node) = given.find(|node| node.key.is_none() && node.name == name) {
+                node.key = listed.validator;
+            } else if self.options.adds_validators {
+                let node = NodeToCompare {
+                    name,
+                    key: listed.validator,
+                    answer: Err("it is not among the remotes".into()),
+                    role: ComparisonRole::Other,
+                };
+                self.nodes.push(SurveyedNode::new(node, &[], None));
+                self.added.push(listed);
+            }
+        }
+    }
+
+    /// The key of a validator for which only attestations can speak. They are not those of a
+    /// signer's spare node, which shares the key of a node that answers.
+    fn hidden_key(&self, node: &NodeToCompare) -> Option<PublicKey> {
+        let key = node
+            .key
+            .filter(|_| node.answer.is_err() && node.role != ComparisonRole::Skipped)?;
+        let is_validator = (self.newest_block())
+            .is_none_or(|block| block.validators.get(&key.address()).is_some());
+        let mut answers = self
+            .nodes
+            .iter()
+            .filter_map(SurveyedNode::answer)
+            .map(|one| &one.document.status);
+        let is_spare = answers.any(|status| status.public_key == key && status.validator);
+        (is_validator && !is_spare).then_some(key)
+    }
+
+    fn newest_height(&self) -> Option<Height> {
+        let certified = self.newest_block().map(|block| block.header.height);
+        certified.or_else(|| self.claimed_heights().pop_last())
+    }
+
+    fn add_attestations(&mut self) {
+        let keys = Vec::from_iter(self.nodes.iter().map(|one| self.hidden_key(&one.node)));
+        let wanted = BTreeSet::from_iter(keys.iter().flatten().copied());
+        let Some(height) = self.newest_height().filter(|_| !wanted.is_empty()) else {
+            return;
+        };
+        let sources = self.sources(height);
+        let mut attested = hidden::attested_roots(&wanted, height, &sources);
+        attested.retain(|_, claim| self.options.height.is_none_or(|only| only == claim.height));
+        let absent = sources
+            .iter()
+            .find_map(|one| one.document.absence.absent_validators.clone());
+        for (node, key) in self.nodes.iter_mut().zip(keys) {
+            let Some(key) = key else { continue };
+            node.claims.source = RootSource::Attestation;
+            node.claims
+                .roots
+                .extend(attested.get(&key).map(|claim| (claim.height, claim.root)));
+            node.claims.is_absent = absent.iter().flatten().any(|one| one.public_key == key);
+        }
+        if self.options.certifier.is_none()
+            && let Some(newest) = attested.values().map(|claim| claim.height).max()
+        {
+            self.ask_everybody(newest);
+        }
+    }
+
+    fn verdicts(&self, preferred_height: Option<Height>) -> Vec<RootVerdict> {
+        let headers = self.blocks.values().flatten().map(|block| &block.header);
+        let evidence = RootEvidence {
+            certified: headers
+                .map(|header| (header.height, header.state_root))
+                .collect(),
+            certified_from: self.options.certifier.map(|one| one.first_height),
+            preferred_height,
+            nodes: self.nodes.iter().map(|node| node.claims.clone()).collect(),
+        };
+        evidence.verdicts()
+    }
+
+    /// Whether the nodes disagree if this one differs.
+    fn decides(&self, node: &SurveyedNode) -> bool {
+        let validator = || {
+            self.newest_block()?
+                .validators
+                .get(&node.node.key?.address())
+        };
+        node.is_selected() || validator().is_some()
+    }
+
+    /// Tries the nodes' newest heights from the lowest on, because others may have pruned that.
+    fn common_height(&mut self) -> Option<Height> {
+        let judged = self.nodes.iter().zip(self.verdicts(None));
+        let differences = judged
+            .filter(|(node, _)| self.decides(node))
+            .filter_map(|(_, verdict)| Some(verdict.difference()?.height));
+        if let Some(height) = differences.max() {
+            return Some(height);
+        }
+        let heights: Vec<Height> = (self.nodes.iter())
+            .filter(|node| node.is_selected())
+            .filter_map(|node| Some(&node.answer()?.document.status))
+            .filter(|status| status.spaces.is_empty() && status.state_root.is_some())
+            .map(|status| status.height)
+            .collect();
+        let mut best = None;
+        for &height in BTreeSet::from_iter(&heights) {
+            let reached = heights.iter().filter(|own| **own >= height).count();
+            if best > Some((reached, height)) {
+                break;
+            }
+            self.ask_everybody(height);
+            let has_it = |node: &&SurveyedNode| node.is_selected() && node.root(height).is_ok();
+            best = best.max(Some((self.nodes.iter().filter(has_it).count(), height)));
+        }
+        best.map(|(_, height)| height)
+    }
+
+    /// A certificate cannot say which node is right if the other root has one, too.
+    fn detect_fork(&mut self, height: Height) {
+        let (Some(certifier), Some(block)) = (self.options.certifier, self.block(height)) else {
+            return;
+        };
+        let certified = block.header.state_root;
+        let dissenters: Vec<&AnsweringNode> = (self.nodes.iter())
+            .filter(|node| node.claims.diverged_at.is_none())
+            .filter(|node| node.root(height).is_ok_and(|root| root != certified))
+            .filter_map(SurveyedNode::answer)
+            .collect();
+        let other = certifier.certify(height, &dissenters);
+        if other.is_ok_and(|other| other.header.state_root != certified) {
+            let fork = Uncertified {
+                why: "the chain has forked: two blocks have valid certificates".into(),
+                is_false: true,
+            };
+            self.blocks.insert(height, Err(fork));
+        }
+    }
+
+    /// The heights of all nodes that have `height`, of the nodes that share one of those, and so on.
+    fn linked_heights(&self, height: Option<Height>) -> BTreeSet<Height> {
+        let mut linked = BTreeSet::from_iter(height);
+        loop {
+            let before = linked.len();
+            for node in &self.nodes {
+                if node.claims.roots.keys().any(|own| linked.contains(own)) {
+                    linked.extend(node.claims.roots.keys());
+                }
+            }
+            if linked.len() == before {
+                return linked;
+            }
+        }
+    }
+
+    fn explain(&self, node: &SurveyedNode, reason: UnknownReason) -> String {
+        let highest = node.claims.roots.keys().last().copied().unwrap_or_default();
+        let refusal = node
+            .node
+            .answer
+            .as_ref()
+            .err()
+            .or(node.refusals.values().last());
+        let refusal = refusal.map_or(NO_STATE, String::as_str);
+        match reason {
+            UnknownReason::NoRoot if node.claims.source == RootSource::Attestation => {
+                format!("{refusal}; no node has its attestation")
+            }
+            UnknownReason::NoRoot => refusal.to_owned(),
+            UnknownReason::Absent => format!("{refusal}; it has stopped voting"),
+            UnknownReason::NothingToCompare => format!("no other node has height {highest}"),
+            UnknownReason::NoCertificate => {
+                let failure = self
+                    .blocks
+                    .get(&highest)
+                    .and_then(|block| block.as_ref().err());
+                let why = failure.map_or("", |failure| &failure.why);
+                format!("no valid certificate for height {highest} ({why})")
+            }
+        }
+    }
+
+    fn finish(&self, height: Option<Height>) -> RootComparison {
+        let linked = self.linked_heights(height);
+        let newest = self.newest_height().unwrap_or_default();
+        let verdicts = self.verdicts(height.filter(|_| self.options.prefers_common_height));
+        let judged = |(node, result): (&SurveyedNode, RootVerdict)| {
+            let compared_at = result.compared().map(|compared| compared.height);
+            JudgedNode {
+                node: node.node.clone(),
+                verdict: NodeVerdict {
+                    result,
+                    age_blocks: compared_at.map(|at| newest.0.saturating_sub(at.0)),
+                    block_time: compared_at.and_then(|at| Some(self.block(at)?.header.time)),
+                    why: match result {
+                        RootVerdict::Unknown { reason } => Some(self.explain(node, reason)),
+                        _ => None,
+                    },
+                },
+                root: height.map_or_else(|| Err(NO_STATE.into()), |height| node.root(height)),
+                same_as: node.same_as.clone(),
+                is_linked: node.claims.roots.keys().any(|own| linked.contains(own)),
+            }
+        };
+        // A node that nobody has selected must not be able to fail the command.
+        let is_selected_at = |height: &Height| {
+            (self.nodes.iter())
+                .any(|node| node.is_selected() && node.claims.roots.contains_key(height))
+        };
+        let certificate_fault = self.blocks.iter().find_map(|(height, block)| {
+            let fault = block
+                .as_ref()
+                .err()
+                .filter(|one| one.is_false && is_selected_at(height))?;
+            Some(format!(
+                "height {height} cannot be certified ({})",
+                fault.why
+            ))
+        });
+        let differs = (self.nodes.iter().zip(&verdicts))
+            .any(|(node, verdict)| self.decides(node) && verdict.difference().is_some());
+        RootComparison {
+            height,
+            differs,
+            block: height.and_then(|height| self.block(height)).cloned(),
+            nodes: self.nodes.iter().zip(verdicts).map(judged).collect(),
+            added: self.added.clone(),
+            certificate_fault,
+            has_trust: self.options.certifier.is_some(),
+        }
+    }
+}
