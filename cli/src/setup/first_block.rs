@@ -37,14 +37,22 @@ pub fn first_block(
 ) -> Result<NetworkStatus> {
     let height = testnet.genesis()?.base_height();
     let mut deadline = Instant::now() + limit;
-    let mut most_peers = 0;
+    let mut most_progress = 0;
     loop {
         let polled_at = Instant::now();
         let status = poller.poll()?;
-        // A large testnet may need longer than the limit to connect.
-        let peers = status.nodes.iter().map(|node| node.peers).sum();
-        if peers > most_peers {
-            most_peers = peers;
+        // A large testnet may need longer than the limit to connect, and to adapt its timeouts.
+        // Further rounds are no progress once each node has had its turn.
+        let peers: u64 = status.nodes.iter().map(|node| node.peers).sum();
+        let round = status
+            .nodes
+            .iter()
+            .map(|node| node.round)
+            .max()
+            .unwrap_or_default();
+        let progress = peers + u64::from(round.0).min(status.nodes.len() as u64);
+        if progress > most_progress {
+            most_progress = progress;
             deadline = Instant::now() + limit;
         }
         let has_begun = |node: &NodeStatus| node.ready && node.height > Some(height);

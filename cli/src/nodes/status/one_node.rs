@@ -19,7 +19,7 @@ use ledger::{
     hash::{BlockHash, ChainId, StateRoot},
     keys::PublicKey,
     text::secrets::without_passwords,
-    units::Height,
+    units::{Height, Round},
 };
 use node::{
     diagnosis::{AnswerFacts, FOR_STALLED_CHAIN, Facts, FolderFault, NodeFacts, diagnose},
@@ -82,6 +82,9 @@ pub struct NodeStatus {
     /// The number of connected peers.
     pub peers: u64,
     pub height: Option<Height>,
+    /// The round of the next height.
+    #[serde(skip)]
+    pub round: Round,
     /// The block at that height.
     pub block_hash: Option<BlockHash>,
     /// The number of transactions in that block.
@@ -311,6 +314,7 @@ impl NodeStatus {
         self.ready = status.ready;
         self.peers = status.peers;
         self.height = Some(status.height);
+        self.round = status.round;
         self.block_hash = status.block_hash;
         self.transactions = status.last_block_transactions;
         self.state_root = status.state_root;

@@ -9,6 +9,10 @@
 //! faulty proposer can stretch it, by sending its block to some validators earlier than to others.
 //! So the estimate rises only as far as the rounds of proposers with over a third of the power
 //! confirm it, and only in a round whose proposal did not arrive in time.
+//!
+//! With 100 validators, that would take 30 slow heights after each start. So until every validator
+//! has had a turn, a height that fails three rounds needs only a third of the proposers so far, and
+//! at least three of them.
 
 #[cfg(test)]
 mod tests;
@@ -24,6 +28,8 @@ use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
 
 const LATENCY_MAX: Duration = Duration::from_secs(5);
 const SAMPLES_MAX: usize = 5;
+/// Before all validators have proposed: the least failed rounds, and confirming proposers.
+const EARLY_ROUNDS_MIN: u32 = 3;
 /// A transaction reaches the proposer, and its proposal comes back. The third is a margin.
 const LATENCIES_PER_PROPOSAL: u32 = 3;
 const KINDS: [VoteKind; 2] = [VoteKind::Prevote, VoteKind::Precommit];
@@ -100,19 +106,26 @@ impl QuorumLatency {
         }
     }
 
-    /// The longest time that the round of at least one honest proposer has taken.
+    /// The longest time that the rounds of enough proposers have taken.
     fn confirmed(&self, validators: &ValidatorSet) -> Duration {
         let known = validators
             .iter()
             .filter_map(|one| Some((*self.by_proposer.get(&one.address)?, one.power.0)));
         let mut slowest_first = Vec::from_iter(known);
         slowest_first.sort_by_key(|(took, _)| Reverse(*took));
+        let sampled_power: u64 = slowest_first.iter().map(|(_, power)| power).sum();
+        let (_, round) = self.round.position;
+        let is_stuck = round.0 >= EARLY_ROUNDS_MIN - 1;
         let mut power = 0;
-        let confirmed = slowest_first.into_iter().find(|(_, more)| {
+        for ((took, more), proposers) in slowest_first.into_iter().zip(1..) {
             power += more;
-            validators.has_correct_validator(Power(power))
-        });
-        confirmed.map_or(Duration::ZERO, |(took, _)| took)
+            if validators.has_correct_validator(Power(power))
+                || is_stuck && proposers >= EARLY_ROUNDS_MIN && power > sampled_power / 3
+            {
+                return took;
+            }
+        }
+        Duration::ZERO
     }
 
     fn add_sample(&mut self, sample: Duration, validators: &ValidatorSet) {

@@ -27,3 +27,15 @@ fn blocks_take_one_round_on_links_that_are_slower_than_the_timeouts() {
     assert!(failed_rounds(2) <= 3);
     assert_eq!(failed_rounds(30), failed_rounds(2));
 }
+
+#[test]
+fn many_validators_adapt_to_slow_links_as_soon_as_four_do() {
+    let world = World {
+        nodes: 30,
+        delay_us_min: 1_500_000,
+        transactions_per_second: 1,
+        ..World::calm(1)
+    };
+    let failed_rounds = super::run(world, 6).unwrap().failed_rounds;
+    assert!(failed_rounds <= 4, "{failed_rounds}");
+}
