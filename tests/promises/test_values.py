@@ -71,9 +71,20 @@ class Values(Scene):
             report = self.program(verify)
             self.assertTrue(report["verified"])
             self.assertIn("movements", report["not_proven"])
-        block["transactions_detail"][0]["nonce"] += 1
-        self.program.write("block.json", block)
-        self.assertEqual(self.program(verify, 4)["error"]["code"], "verification_failed")
+        first, *rest = block["transactions_detail"]
+        for details in ([first | {"nonce": first["nonce"] + 1}, *rest], [first, first, *rest], rest, [*rest, first]):
+            self.program.write("block.json", block | {"transactions_detail": details})
+            self.assert_fails(verify, 4, "verification_failed")
+
+    def test_a_saved_transaction_proves_its_receipt(self) -> None:
+        verify = f"verify answer call.json --genesis {self.genesis}"
+        saved = self.program(f"query tx {self.call.id} --proof --dir a")
+        self.program.write("call.json", saved | {"note": "paid"})
+        report = self.program(verify)
+        self.assertEqual(report["proven"]["result"], saved["result"])
+        self.assertIn("note", report["not_proven"])
+        self.program.write("call.json", saved | {"result": 1})
+        self.assert_fails(verify, 4, "verification_failed")
 
     def test_python_gives_integers_on_every_path(self):
         receipt, query = self.client.receipt(self.call.id), self.client.query("echo", "echo", VALUE)

@@ -230,6 +230,11 @@ class NextDay(Recorded):
         self.assert_same(expected["keys"], program("keys list"))
         self.assertEqual(program("keys import copy erin.key")["address"], program("keys show erin")["address"])
         for line, result in (expected["proofs"] | expected["checks"]).items():
+            if line.startswith("verify answer"):
+                # Up to 0.1.5, these fields were neither checked nor listed.
+                unchecked = {"sent_transactions", *(["certificate"] if "--trust" in line else [])}
+                unlisted = (unchecked & program.read(line.split()[2]).keys()) - set(result["not_proven"])
+                result["not_proven"] += sorted(unlisted)
             self.assert_same(result, program(line), line)
         program.write("false.json", program.read("proof-account.json") | {"balance": 1})
         program("verify answer false.json", 4)

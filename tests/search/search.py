@@ -24,6 +24,7 @@ import guest_validators  # noqa: F401
 import injected_faults  # noqa: F401
 import invoices  # noqa: F401
 import lists  # noqa: F401
+import proofs  # noqa: F401
 import restoring  # noqa: F401
 import statements  # noqa: F401
 import tokens  # noqa: F401

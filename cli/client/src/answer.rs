@@ -130,7 +130,7 @@ impl Answer for api_types::PictureList {
 }
 
 /// Whether the answer matches its block header, including hash, transactions and outcomes, and is the block that was requested as `name`: a
-/// height, a hash or its prefix, or `latest`. Does not check the certificate.
+/// height, a hash or its prefix, or `latest`. Checks neither the certificate nor `transactions_detail`.
 pub fn matches_header(block: &api_types::Block, name: &str) -> bool {
     let api_types::Block {
         height,
@@ -214,6 +214,33 @@ pub fn is_in_block(answer: &api_types::TransactionAnswer, block: &api_types::Blo
             .as_ref()
             .zip(id.as_ref())
             .is_none_or(|(content, id)| content.belongs_to(id))
+}
+
+/// Whether a transaction has its place, its outcome and its content in `block`, which must be verified.
+pub fn is_detail_of(detail: &api_types::TransactionDetail, block: &api_types::Block) -> bool {
+    let api_types::TransactionDetail {
+        id,
+        height,
+        index,
+        time,
+        outcome,
+        content,
+    } = detail;
+    let at = usize::try_from(*index).unwrap_or(usize::MAX);
+    let outcomes = block.outcomes.as_ref();
+    block.transactions.get(at) == Some(id)
+        && outcomes.and_then(|outcomes| outcomes.get(at)) == Some(outcome)
+        && (*height, *time) == (block.height, block.time)
+        && content.belongs_to(id)
+}
+
+/// Whether the block's details, if it has any, describe each of its transactions once and in order.
+pub(crate) fn has_own_details(block: &api_types::Block) -> bool {
+    block.transactions_detail.as_ref().is_none_or(|details| {
+        let mut numbered = (0..).zip(details);
+        details.len() == block.transactions.len()
+            && numbered.all(|(index, detail)| detail.index == index && is_detail_of(detail, block))
+    })
 }
 
 /// The outcome of a transaction according to the block that contains it. `None` if the block does not list outcomes.

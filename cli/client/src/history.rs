@@ -1,11 +1,15 @@
 //! The history of an account, a space or a record. Each transaction is verified with its block.
 
-use crate::{Client, Explained, ProofChecker, Result, paths, programs::receipt_in};
+use crate::{
+    Client, Explained, ProofChecker, Result, answer::is_detail_of, paths, programs::receipt_in,
+};
 use api_types::{Block, History, MovementsById, TransactionAnswer, TransactionDetail};
 use ledger::{
     meaning::has_unrecognized,
     state::{Code, Outcome, entries::Key, failed_calls, subjects, subjects_with_receipt},
+    units::Height,
 };
+use percent_encoding::percent_decode_str;
 
 /// Requests a page of the history of `subject`. Also returns whether each transaction is proven to be in its block, with this outcome. Nothing
 /// proves that the list is complete.
@@ -41,7 +45,12 @@ fn get_verified_page(
     subject: &Key,
     path: &str,
 ) -> Result<(History, MovementsById, bool)> {
-    let (history, movements): (History, _) = client.get_with_movements(path)?;
+    let (mut history, movements): (History, _) = client.get_with_movements(path)?;
+    // A node merges two lists for `failed=true`, and does not look for equal entries.
+    history.transactions.dedup();
+    if !is_in_order(&history, path) {
+        return Err(checker.invalid_answer("its transactions are repeated or out of order"));
+    }
     let mut verified = true;
     let is_asked = path.split(['?', '&']).any(|part| part == "failed=true");
     let failed = match subject {
@@ -66,6 +75,27 @@ fn get_verified_page(
         }
     }
     Ok((history, movements, verified))
+}
+
+pub(crate) fn position(text: &str) -> Option<(Height, u32)> {
+    let (height, index) = text.split_once('-')?;
+    Some((height.parse().ok()?, index.parse().ok()?))
+}
+
+/// Whether a page is newest first, and stays below the position `before` in its request. Otherwise a
+/// node could list a true payment twice.
+fn is_in_order(page: &History, path: &str) -> bool {
+    let before = path
+        .split(['?', '&'])
+        .find_map(|part| part.strip_prefix("before="));
+    let before = before.and_then(|text| position(&percent_decode_str(text).decode_utf8_lossy()));
+    let listed = page.transactions.iter().map(|one| (one.height, one.index));
+    let positions = Vec::from_iter(before.into_iter().chain(listed));
+    let next = page.next.as_deref().and_then(position);
+    positions.is_sorted_by(|newer, older| newer > older)
+        && next
+            .zip(positions.last())
+            .is_none_or(|(next, last)| next <= *last)
 }
 
 /// Only its receipt shows what a program has written, and whom it has paid. An unrecognized
@@ -93,22 +123,4 @@ fn is_about(
     let (receipt, _) = receipt_in(checker, client, block, &answer)?;
     let all = subjects_with_receipt(transaction, outcome, Some(&receipt));
     Ok(receipt.index == detail.index && all.contains(subject))
-}
-
-/// Whether a transaction has its place, its outcome and its content in `block`, which must be verified.
-pub fn is_detail_of(detail: &TransactionDetail, block: &Block) -> bool {
-    let TransactionDetail {
-        id,
-        height,
-        index,
-        time,
-        outcome,
-        content,
-    } = detail;
-    let at = usize::try_from(*index).unwrap_or(usize::MAX);
-    let outcomes = block.outcomes.as_ref();
-    block.transactions.get(at) == Some(id)
-        && outcomes.and_then(|outcomes| outcomes.get(at)) == Some(outcome)
-        && (*height, *time) == (block.height, block.time)
-        && content.belongs_to(id)
 }

@@ -3,7 +3,11 @@
 //! A node's page has the newest transactions of the heights that it has searched. So the pages of
 //! several nodes together are whole down to the highest position at which one of them was cut.
 
-use crate::{Client, Error, ProofChecker, Result, history::get_with_movements, paths};
+use crate::{
+    Client, Error, ProofChecker, Result,
+    history::{get_with_movements, position},
+    paths,
+};
 use api_types::{History, MovementsById, Status, TransactionDetail};
 use ledger::{state::entries::Key, units::Height};
 use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
@@ -178,11 +182,6 @@ fn get_page(
             }
         }
     }
-}
-
-pub(crate) fn position(text: &str) -> Option<(Height, u32)> {
-    let (height, index) = text.split_once('-')?;
-    Some((height.parse().ok()?, index.parse().ok()?))
 }
 
 /// The heights from 1 to `top` that none of the pages covers.

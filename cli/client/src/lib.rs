@@ -34,15 +34,18 @@ mod references;
 mod resolver;
 mod sender;
 mod statement;
+mod trust_path;
 
-pub use answer::{Answer, code_text, is_in_block, matches_header, message_for, outcome_of};
+pub use answer::{
+    Answer, code_text, is_detail_of, is_in_block, matches_header, message_for, outcome_of,
+};
 pub use any_node::{ReadFailure, from_any_node, from_nodes_in_order};
 pub use api_types as api;
 pub use entries::get_entries;
 pub use error::{Error, ErrorKind, Result};
 pub use explained::Explained;
 pub use follower::Follower;
-pub use history::{get_history, is_detail_of};
+pub use history::get_history;
 pub use http::{
     BAD_CERTIFICATE_CODE, CATCH_UP_TIMEOUT, CaFile, Client, Credentials, Lookup, Readiness,
     SeenBlock, WENT_BACK_CODE,
@@ -67,6 +70,7 @@ pub use records::{SpaceRecords, get_first_records, get_records};
 pub use references::{get_reference, get_unit};
 pub use sender::{Options, Progress, Sender};
 pub use statement::{ProvenParts, STATEMENT_LINES_MAX, Statement, StatementLine, get_statement};
+pub use trust_path::TrustPath;
 
 #[cfg(test)]
 mod tests;

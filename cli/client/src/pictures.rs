@@ -182,6 +182,10 @@ impl WaitingProof {
         if nodes != claimed || !self.reports.iter().any(|text| has_id(text).is_some()) {
             return Err(checker.invalid_answer("the reports do not list the transaction"));
         }
+        let ids = self.reports.iter().map(|text| Ok(decode_page(text)?.0));
+        if ids.collect::<Result<BTreeSet<TxId>>>()?.len() < self.reports.len() {
+            return Err(checker.invalid_answer("a report is repeated"));
+        }
         Ok(verified)
     }
 

@@ -281,7 +281,7 @@ impl Listed {
                 return Ok(listed);
             };
             // Positions must fall, or a faulty node could keep this loop running for ever.
-            below = crate::joined_history::position(&next)
+            below = crate::history::position(&next)
                 .filter(|next| is_within(*next))
                 .ok_or_else(|| checker.invalid_answer("its pages are out of order"))?;
             page = client.get(&format!("{path}&before={}", paths::encoded(&next)))?;

@@ -24,6 +24,7 @@ pub mod proofs;
 mod readers;
 pub mod remedies;
 pub mod roots;
+pub mod saved_proof;
 pub mod sender;
 pub mod status;
 #[cfg(test)]

@@ -229,12 +229,14 @@ fn unproven_fields_are_kept_apart() {
         if target.starts_with("/v1/transactions/") {
             answer["message"] = json!("LIE");
             answer["elapsed_ms"] = json!(3);
+            answer["replaced_by"] = json!("07".repeat(32));
         }
     });
     let shown = world.shown(&node, &line);
     assert_eq!(shown["message"], "the sender's balance was too small");
     assert_eq!(shown["node_says"], json!({"message": "LIE"}));
     assert_eq!(shown["elapsed_ms"], json!(null));
+    assert_eq!(shown["replaced_by"], json!(null));
 }
 
 /// A dishonest node may simply leave the proof out.
@@ -325,6 +327,7 @@ fn a_transaction_without_its_block_is_unverified() {
     let shown = world.shown(&pending, &line);
     let found = (&shown["status"], &shown["verified"]);
     assert_eq!(found, (&json!("pending"), &json!(false)), "{shown}");
+    world.refused(&pending, &format!("{line} --proof"), "unverified");
 }
 
 #[test]

@@ -5,21 +5,20 @@
 //! its proof is an error. So is an answer without a sufficient proof, unless [`ProofChecker::allow_unverified`] accepts it: otherwise a
 //! dishonest node would only have to leave the proof out. Without a genesis nothing can be verified, and every answer is marked as unverified.
 
+mod headers;
+
 use crate::{
     Client, Error, ErrorKind, Lookup, Result,
     answer::{self, Answer},
-    clock::now,
     paths,
+    trust_path::TrustPath,
 };
 use api_types::StateProof;
 use ledger::{
     block::CertifiedHeader,
     genesis::Genesis,
     hash::{ChainId, StateRoot},
-    light::{
-        Checkpoint, Clock, FollowError, HeaderPath, LightBlock, LightError, TrustRoot, Verified,
-        VerifiedState,
-    },
+    light::{Checkpoint, LightBlock, Verified, VerifiedState},
     state::entries::Entry,
     units::Height,
 };
@@ -39,6 +38,10 @@ pub struct ProofChecker<'a> {
     height: Option<u64>,
     /// Whether to accept answers that cannot be verified.
     allow_unverified: bool,
+    /// Takes the place of a node's headers.
+    trust_path: Option<TrustPath>,
+    /// Whether the error for an absent entry contains its proof.
+    keeps_absence_proofs: bool,
 }
 
 /// Why something was not verified.
@@ -64,6 +67,8 @@ impl<'a> ProofChecker<'a> {
             client: Some(client),
             height: None,
             allow_unverified: false,
+            trust_path: None,
+            keeps_absence_proofs: false,
         }
     }
 
@@ -75,6 +80,8 @@ impl<'a> ProofChecker<'a> {
             client: None,
             height: None,
             allow_unverified: false,
+            trust_path: None,
+            keeps_absence_proofs: false,
         }
     }
 
@@ -86,6 +93,8 @@ impl<'a> ProofChecker<'a> {
             client: None,
             height: None,
             allow_unverified: false,
+            trust_path: None,
+            keeps_absence_proofs: false,
         }
     }
 
@@ -107,6 +116,25 @@ impl<'a> ProofChecker<'a> {
         }
     }
 
+    /// Verifies a saved answer along the path that [`Self::trust_path`] returned for its header. A
+    /// trusted block takes precedence.
+    #[must_use]
+    pub fn with_trust_path(self, path: TrustPath) -> Self {
+        Self {
+            trust_path: Some(path),
+            ..self
+        }
+    }
+
+    /// Sets whether the details of `not_found` are a whole [`StateProof`], for [`Self::verify_absent`].
+    #[must_use]
+    pub fn keep_absence_proofs(self, keeps_absence_proofs: bool) -> Self {
+        Self {
+            keeps_absence_proofs,
+            ..self
+        }
+    }
+
     /// A checker with the same trust, for the answers of another node.
     pub fn asking<'b>(&self, client: &'b Client) -> ProofChecker<'b> {
         ProofChecker {
@@ -115,6 +143,8 @@ impl<'a> ProofChecker<'a> {
             client: Some(client),
             height: self.height,
             allow_unverified: self.allow_unverified,
+            trust_path: None,
+            keeps_absence_proofs: self.keeps_absence_proofs,
         }
     }
 
@@ -168,6 +198,23 @@ impl<'a> ProofChecker<'a> {
         }
     }
 
+    /// Verifies that the state has no entry `name`. Returns false if that cannot be verified, and
+    /// this is accepted.
+    ///
+    /// # Errors
+    /// [`ErrorKind::NotVerified`] if the proof is invalid, missing, or shows the entry.
+    pub fn verify_absent<E: Entry>(
+        &self,
+        state_proof: &StateProof,
+        name: &E::Name,
+    ) -> Result<bool> {
+        match self.verify_proof(state_proof, |state, proof| state.entry::<E>(name, proof))? {
+            Some(proven) if proven.value().is_some() => Err(self
+                .invalid_answer("it reports that there is no such entry, but the proof shows one")),
+            proven => Ok(proven.is_some()),
+        }
+    }
+
     /// Verifies that there is no such entry. Returns `error` with that finding added.
     fn verify_absence<E: Entry>(
         &self,
@@ -175,27 +222,21 @@ impl<'a> ProofChecker<'a> {
         state_proof: Option<&StateProof>,
         name: &E::Name,
     ) -> Result<Error> {
-        let show = |state: &VerifiedState, proof: &[u8]| state.entry::<E>(name, proof);
-        let proven = match state_proof {
-            Some(state_proof) => self.verify_proof(state_proof, show)?,
-            None => self.accept(unproven(format!("it has no proof that {}", error.message)))?,
+        let verified = if let Some(state_proof) = state_proof {
+            self.verify_absent::<E>(state_proof, name)?
+        } else {
+            self.report_unproven(&format!("it has no proof that {}", error.message))?;
+            false
         };
-        match proven {
-            Some(proven) if proven.value().is_some() => Err(self
-                .invalid_answer("it reports that there is no such entry, but the proof shows one")),
-            proven => Ok(Self::absence(error, state_proof, proven.is_some())),
-        }
-    }
-
-    fn absence(error: Error, state_proof: Option<&StateProof>, verified: bool) -> Error {
-        let mut details = json!({"verified": verified});
-        if let (Some(state_proof), Some(fields)) = (state_proof, details.as_object_mut()) {
-            fields.insert("height".into(), json!(state_proof.height));
-            fields.insert("state_root".into(), json!(state_proof.state_root));
-        }
+        let mut details = match state_proof {
+            Some(state) if self.keeps_absence_proofs => json!(state),
+            Some(state) => json!({"height": state.height, "state_root": state.state_root}),
+            None => json!({}),
+        };
+        details["verified"] = verified.into();
         let proof = if verified { "proven" } else { "not proven" };
         let message = format!("{} ({proof})", error.message);
-        Error { message, ..error }.with_details(&details)
+        Ok(Error { message, ..error }.with_details(&details))
     }
 
     /// Verifies the proof of an answer with `verify`, against the state that the certificate covers. Returns `None` if something is
@@ -244,7 +285,7 @@ impl<'a> ProofChecker<'a> {
         (state.height() == height).then(|| state.root())
     }
 
-    /// Verifies that the block belongs to the chain, matches its header, and is the one that was requested as `name`.
+    /// Verifies that the block belongs to the chain, matches its header with all details, and is the one that was requested as `name`.
     ///
     /// # Errors
     /// [`ErrorKind::NotVerified`] if it is not, or if that cannot be verified.
@@ -253,6 +294,11 @@ impl<'a> ProofChecker<'a> {
             return Err(self.invalid_answer(
                 "it does not match its header, or is another block than requested",
             ));
+        }
+        if !answer::has_own_details(block) {
+            return Err(
+                self.invalid_answer("the details of its transactions do not match the block")
+            );
         }
         let (header, certificate) = (block.header.clone(), block.certificate.clone());
         let certified = CertifiedHeader {
@@ -343,74 +389,14 @@ impl<'a> ProofChecker<'a> {
         self.genesis.as_ref().ok_or_else(none)
     }
 
-    /// Verifies a header from the genesis on or with the trusted block, and returns the state after its block.
-    fn verify_header(&self, certified: CertifiedHeader) -> Checked<VerifiedState> {
-        if let (Some(trusted), None) = (self.trusted_block, self.client) {
-            let height = certified.header.height;
-            if height != trusted.height {
-                return unproven(format!(
-                    "it needs the block of height {height}, and only that of height {} is trusted",
-                    trusted.height
-                ));
-            }
-            let state = VerifiedState::block(trusted, &certified.header);
-            return state.ok_or_else(|| self.invalid(&"its block is not the trusted one"));
-        }
-        let header = &certified.header;
-        let height = header.height;
-        let root = match self.trusted_block {
-            Some(block) => TrustRoot::Block(block),
-            None => TrustRoot::of_genesis(self.genesis()?, height).map_err(|e| self.invalid(&e))?,
-        };
-        let set = if let TrustRoot::Header(first) = &root
-            && header.validators == first.validators().hash()
-        {
-            first.validators().clone()
-        } else {
-            let block = self.light_block(height);
-            match block.map(|block| block.validators) {
-                Ok(set) if set.hash() == header.validators => set,
-                _ => {
-                    return unproven(format!(
-                        "the validators of height {height} are not known, and no node has returned them"
-                    ));
-                }
-            }
-        };
-        let clock = Clock {
-            now: now(),
-            trusting_period_ms: u64::MAX,
-        };
-        let fetch = |height: Height| self.light_block(height);
-        let block = LightBlock::new(certified, set);
-        let or_later = |height| light_block_or_later(self.client?, height).ok();
-        match root.verify_across_gaps(&block, &clock, &HeaderPath::new(), fetch, or_later) {
-            Ok(_) => {
-                let state = VerifiedState::block(block.checkpoint(), &block.header);
-                state.ok_or_else(|| CheckError::Unproven("the genesis has no header".into()))
-            }
-            Err(FollowError::Fetch { height, source }) => unproven(format!(
-                "the header of height {height} is needed to verify it, but is not available: {}",
-                source.message
-            )),
-            Err(FollowError::Light {
-                source: LightError::OtherChain { found, expected },
-                ..
-            }) => Err(self.other_chain(found, expected)),
-            Err(error @ FollowError::FromFuture { .. }) => unproven(format!(
-                "{error}. If that clock is right, the validators' clocks were ahead, and no node's \
-                 answers can be verified until about {}",
-                block.header.time
-            )),
-            // The chain may use a newer protocol.
-            Err(error) if !error.is_misbehaviour() => unproven(error.to_string()),
-            Err(error) => Err(self.invalid(&error)),
-        }
-    }
-
     fn other_chain(&self, found: ChainId, expected: ChainId) -> CheckError {
+        let subject = if self.client.is_some() {
+            "the node runs"
+        } else {
+            "a header is of"
+        };
         let why = format!(
-            "the node runs chain {found:.12}, and the local genesis is of chain {expected:.12}"
+            "{subject} chain {found:.12}, and the local genesis is of chain {expected:.12}"
         );
         let help =
             "use a node of the same chain, or the folder with the genesis of the node's chain";

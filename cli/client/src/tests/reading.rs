@@ -123,3 +123,28 @@ fn writes_to_a_chain_that_went_back_are_forgotten_but_a_given_minimum_is_not() {
         assert_behind(&client.with_min_height(Some(Height(9))));
     }
 }
+
+#[test]
+fn a_history_cannot_repeat_a_transaction() {
+    for (heights, next) in [
+        (vec![4, 3, 4], None),
+        (vec![5], None),
+        (vec![], Some("6-0")),
+    ] {
+        let listed = |height: &u64| {
+            json!({
+                "id": hash(1), "height": height, "index": 0, "time": 1, "outcome": "applied",
+                "sender": hash(2), "nonce": 0, "operations": [], "transaction": "",
+            })
+        };
+        let transactions = Vec::from_iter(heights.iter().map(listed));
+        let page =
+            json!({"transactions": transactions, "next": next, "from_height": 1, "to_height": 9});
+        let client = node(move |_, _| ok(&page));
+        let checker = crate::ProofChecker::new(None, &client);
+        let space = ledger::state::entries::Key::Space("a".into());
+        let path = "/v1/spaces/a/transactions?before=5%2D0";
+        let error = crate::get_history(&checker, &client, &space, path).unwrap_err();
+        assert!(error.message.contains("repeated"), "{error}");
+    }
+}

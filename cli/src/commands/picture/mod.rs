@@ -10,7 +10,7 @@ use crate::{
     failure::Result,
     files::write_output,
     names::{Names, short_address},
-    nodes::{context::Context, proofs::trusting_checker},
+    nodes::{context::Context, proofs::trusting_checker, saved_proof::add_trust_path},
     output::table::{counted, fields, grouped, table},
 };
 use clap::{Args, Subcommand};
@@ -68,7 +68,7 @@ pub enum PictureCommand {
     /// Prove that a transaction was pending at a snapshot height
     ///
     /// Save the proof with --json. Anybody can verify it offline with `tintype verify answer FILE`,
-    /// which needs --trust once most validators of the genesis are replaced.
+    /// which needs only the genesis.
     Prove {
         /// The first 8 or more digits of the transaction's id
         #[arg(value_name = "TX")]
@@ -114,10 +114,14 @@ pub fn run(context: &Context, command: &PictureCommand) -> Result {
             trust,
         } => read(trust, &|client, checker| {
             let proof = WaitingProof::get(checker, client, transaction, Height(*height))?;
-            proof.verify(checker)?;
+            let is_from_genesis = proof.verify(checker)? && trust.trust.is_none();
+            let mut document = serde_json::json!(proof);
+            if context.out.is_json() {
+                add_trust_path(context.out, checker, &mut document, is_from_genesis)?;
+            }
             context
                 .out
-                .result(&proof, || proof_text(context, &proof, *height));
+                .result(&document, || proof_text(context, &proof, *height));
             Ok(())
         }),
         PictureCommand::Check {

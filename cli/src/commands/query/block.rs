@@ -2,7 +2,7 @@
 
 use super::Query;
 use crate::{
-    failure::{Exit, Result},
+    failure::{Exit, Failure, Result},
     nodes::{context::Context, proofs::verification_text},
     output::table::{fields, grouped, table},
     text::{
@@ -14,7 +14,7 @@ use crate::{
 use client::{
     Client, Explained, PROGRAM_FAILED_CODE, ProofChecker,
     api::{self, ExtendedDetail, TransactionAnswer, TransactionFacts, TransactionStatusKind},
-    get_receipt, is_detail_of, is_in_block, message_for, outcome_of, paths, pictures_with,
+    get_receipt, is_in_block, message_for, outcome_of, paths, pictures_with,
 };
 use ledger::{meaning::Role, transaction::SignedTransaction};
 use serde_json::{Value, json};
@@ -26,18 +26,7 @@ pub(super) fn show_block(query: &Query<'_>, name: &str) -> Result {
     let (block, movements) = get_detailed_block(context, client, name)?;
     let verified = checker.verify_block(&block, name)?;
     // An older node sends none.
-    let details = block.transactions_detail.as_deref();
-    let is_right = |(index, detail): (u32, &api::TransactionDetail)| {
-        detail.index == index && is_detail_of(detail, &block)
-    };
-    let are_right = |details: &[api::TransactionDetail]| {
-        details.len() == block.transactions.len() && (0..).zip(details).all(is_right)
-    };
-    if !details.is_none_or(are_right) {
-        let why = "the details of its transactions do not match the block";
-        return Err(checker.invalid_answer(why).into());
-    }
-    let details = details.unwrap_or_default();
+    let details = block.transactions_detail.as_deref().unwrap_or_default();
     let signed: Vec<_> = details
         .iter()
         .filter_map(|one| one.content.signed())
@@ -56,7 +45,7 @@ pub(super) fn show_block(query: &Query<'_>, name: &str) -> Result {
     }
     let names = query.names();
     let proposer = names.show(&block.proposer);
-    context.out.result(&document, || {
+    context.out.result(&query.with_trust_path(document)?, || {
         let mut pairs = vec![
             ("height", grouped(block.height.0)),
             ("hash", block.hash.to_string()),
@@ -122,7 +111,7 @@ fn get_block(
     Ok((block, verified))
 }
 
-/// The JSON document of a block. It contains everything that `verify answer` needs.
+/// The JSON document of a block. It has the header and the certificate even without `--proof`.
 fn document(block: &api::Block, verified: bool) -> Value {
     json!({
         "height": block.height,
@@ -163,7 +152,10 @@ pub(super) fn show_transaction(query: &Query<'_>, id: &str) -> Result {
     };
     let mut document = found.document();
     document["pictures"] = json!(pictures);
-    context.out.result(&document, || {
+    if query.args.proof {
+        found.add_proof(query, &mut document)?;
+    }
+    context.out.result(&query.with_trust_path(document)?, || {
         let mut pairs = pairs(answer);
         if let Some(content) = &answer.content {
             let names = query.names();
@@ -203,6 +195,7 @@ struct CheckedTransaction {
     movements: Option<Vec<api::Movement>>,
     last_valid: Option<ledger::units::Height>,
     receipt: Option<api::Receipt>,
+    block: Option<api::Block>,
 }
 
 /// Requests a transaction and verifies its outcome with its block, whose header covers ids and outcomes. If the transaction is in no block,
@@ -220,6 +213,7 @@ fn get_transaction(
     let movements = answer.movements.clone().filter(|_| answer.height.is_some());
     let answer = TransactionAnswer {
         elapsed_ms: None,
+        replaced_by: answer.replaced_by.filter(|_| answer.height.is_none()),
         ..answer.without_help()
     };
     if !answer
@@ -240,6 +234,7 @@ fn get_transaction(
         movements,
         last_valid,
         receipt: None,
+        block: None,
     };
     let answer = &mut found.answer;
     let Some(height) = answer.height else {
@@ -269,6 +264,7 @@ fn get_transaction(
         Some(_) => {}
         None => checker.report_unproven("its block does not list the outcomes of transactions")?,
     }
+    found.block = Some(block);
     Ok(found)
 }
 
@@ -288,6 +284,33 @@ impl CheckedTransaction {
         if let Some(error) = self.receipt.as_ref().and_then(|r| r.error.as_ref()) {
             self.answer.code = Some(PROGRAM_FAILED_CODE.into());
             (self.answer.message, self.node_message) = (error.message.clone(), None);
+        }
+        Ok(())
+    }
+
+    /// Adds the block, and the page that contains the receipt.
+    fn add_proof(&self, query: &Query<'_>, document: &mut Value) -> Result {
+        let no_proof = |why: &str, help: &'static str| {
+            let message = format!("cannot prove the transaction: {why}");
+            Err(Failure::new(Exit::Disagreement, "unverified", message).help(help))
+        };
+        if self.answer.height.is_none() {
+            return no_proof("it is in no block", "remove --proof to see its status");
+        }
+        let block = self.block.as_ref().filter(|block| block.outcomes.is_some());
+        if block.is_none() || !self.is_complete() {
+            return no_proof(
+                "the node has not sent its content or its block",
+                "try another --node",
+            );
+        }
+        document["block"] = json!(block);
+        if let Some(id) = self.receipt.as_ref().and_then(|receipt| receipt.page) {
+            let page: TransactionAnswer = query.client.get(&paths::transaction(&id))?;
+            let Some(page) = page.content.filter(|page| page.belongs_to(&id)) else {
+                return no_proof("the node has not sent its receipt", "try another --node");
+            };
+            document["receipt_page"] = page.transaction.into();
         }
         Ok(())
     }

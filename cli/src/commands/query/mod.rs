@@ -22,6 +22,7 @@ use crate::{
     nodes::{
         context::Context,
         proofs::{trusting_checker, verification_text},
+        saved_proof::{AbsentEntry, add_trust_path},
     },
     output::table::{fields, grouped, or_dash, table},
     text::operation::key_text,
@@ -78,7 +79,9 @@ impl QueryArgs {
 
     fn checker<'a>(&self, context: &Context, client: &'a Client) -> Result<ProofChecker<'a>> {
         let checker = trusting_checker(&context.dir, client, self.trust)?;
-        let checker = checker.allow_unverified(self.unverified);
+        let checker = checker
+            .allow_unverified(self.unverified)
+            .keep_absence_proofs(self.proof);
         let height = self.height.map(Height).into_iter();
         Ok(height.fold(checker, ProofChecker::at_height))
     }
@@ -119,8 +122,36 @@ impl Query<'_> {
             document["header"] = json!(state.header);
             document["certificate"] = json!(state.certificate);
         }
-        self.context.out.result(&document, text);
+        self.context
+            .out
+            .result(&self.with_trust_path(document)?, text);
         Ok(())
+    }
+
+    /// With `--proof`, adds the headers that lead from the genesis to the document's header.
+    fn with_trust_path(&self, mut document: Value) -> Result<Value> {
+        if self.args.proof {
+            let is_from_genesis = document["verified"] == true && self.args.trust.is_none();
+            add_trust_path(
+                self.context.out,
+                self.checker,
+                &mut document,
+                is_from_genesis,
+            )?;
+        }
+        Ok(document)
+    }
+
+    /// With `--proof`, makes the error for an absent entry a document that `verify answer` accepts.
+    fn or_absent<T>(&self, found: Result<T>, entry: &AbsentEntry) -> Result<T> {
+        match found {
+            Err(failure) if self.args.proof && failure.details.contains_key("proof") => {
+                let mut document = self.with_trust_path(json!(failure.details))?;
+                document["absent"] = json!(entry);
+                Err(failure.with_details(&document))
+            }
+            found => found,
+        }
     }
 
     /// Prints one entry, with the lines about its state at the end.
@@ -212,9 +243,7 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
     }
     let has_no_proof = matches!(
         args.command,
-        QueryCommand::Tx { .. }
-            | QueryCommand::Fees
-            | QueryCommand::Reference { .. }
+        QueryCommand::Fees
             | QueryCommand::Members
             | QueryCommand::Changes
             | QueryCommand::Upgrade
@@ -224,7 +253,7 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
             | QueryCommand::Statement(_)
     ) || matches!(&args.command, QueryCommand::Space(space) if space.lists_records());
     if args.proof && has_no_proof {
-        let message = "--proof works only for one block, account, record or space, without a list of its records, or for the validators";
+        let message = "--proof works only for one transaction, reference, block, account, record or space, without a list of its records, or for the validators";
         return Err(Failure::usage(message).help("remove --proof"));
     }
     let has_no_state = matches!(
@@ -283,7 +312,8 @@ fn show(context: &Context, args: &QueryArgs) -> Result {
 }
 
 fn show_account(query: &Query<'_>, address: Address) -> Result {
-    let (answer, verified) = query.get::<api::Account>(&paths::account(&address), &address)?;
+    let found = query.get::<api::Account>(&paths::account(&address), &address);
+    let (answer, verified) = query.or_absent(found, &AbsentEntry::Account { address })?;
     let (name, account) = (query.names().name_of(&address), &answer.account);
     // The next nonce depends on the node's mempool, which no proof covers.
     let document = json!({
@@ -312,7 +342,11 @@ fn record_path(space: &str, key: &[u8]) -> String {
 fn show_record(query: &Query<'_>, space: &str, key: &[u8]) -> Result {
     let name = (space.to_owned(), key.to_vec());
     let path = record_path(space, key);
-    let (answer, verified) = query.get::<api::Record>(&path, &name)?;
+    let entry = AbsentEntry::Record {
+        space: space.into(),
+        key_hex: hex::encode(key),
+    };
+    let (answer, verified) = query.or_absent(query.get::<api::Record>(&path, &name), &entry)?;
     let record = &answer.record;
     let key = String::from_utf8_lossy(key);
     let document = json!({

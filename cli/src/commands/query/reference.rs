@@ -4,7 +4,7 @@ use super::QueryArgs;
 use crate::{
     failure::{Failure, Result},
     names::Names,
-    nodes::context::Context,
+    nodes::{context::Context, saved_proof::AbsentEntry},
     output::table::{fields, grouped},
 };
 use client::get_reference;
@@ -15,13 +15,21 @@ pub(super) fn run(context: &Context, args: &QueryArgs, account: &str, text: &str
     reference::operation(text).map_err(|why| Failure::usage(why.to_string()))?;
     let account = Names::of_chain(context).address(account)?;
     args.read(context, &|query| {
-        let (found, verified) =
-            get_reference(query.checker, &account, text, args.height.map(Height))?;
-        let document = json!({
+        let entry = AbsentEntry::Reference {
+            account,
+            reference: text.into(),
+        };
+        let found = get_reference(query.checker, &account, text, args.height.map(Height));
+        let (mut found, verified) = query.or_absent(found.map_err(Into::into), &entry)?;
+        let mut document = json!({
             "account": account, "reference": text, "id": found.id, "height": found.height,
             "paid": found.paid, "operations_hash": found.operations_hash, "verified": verified,
         });
-        context.out.result(&document, || {
+        if args.proof {
+            found.record.state_proof.verified = verified;
+            document["record"] = json!(found.record);
+        }
+        context.out.result(&query.with_trust_path(document)?, || {
             fields(&[
                 ("account", query.names.show(&account)),
                 ("reference", text.to_owned()),

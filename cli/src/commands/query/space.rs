@@ -3,7 +3,7 @@
 use super::{Query, QueryArgs, typed::key_bytes};
 use crate::{
     failure::{Failure, Result},
-    nodes::context::Context,
+    nodes::{context::Context, saved_proof::AbsentEntry},
     output::table::{fields, grouped, table},
     text::operation::key_text,
 };
@@ -80,7 +80,8 @@ pub(super) fn run(context: &Context, space: &SpaceArgs, args: &QueryArgs) -> Res
 }
 
 fn show_space(query: &Query<'_>, name: &str) -> Result {
-    let (space, verified) = query.get::<api::Space>(&paths::space(name), name)?;
+    let found = query.get::<api::Space>(&paths::space(name), name);
+    let (space, verified) = query.or_absent(found, &AbsentEntry::Space { space: name.into() })?;
     let (summary, names) = (&space.summary, query.names());
     // The proof of the space does not cover its records, see `--all`.
     let document = json!({

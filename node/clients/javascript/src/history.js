@@ -3,6 +3,8 @@
 // A node's page has the newest transactions of the heights that it has searched. So the pages of
 // several nodes together are whole down to the highest position at which one of them was cut.
 
+import { invalid } from './error.js';
+
 /** @typedef {import('./endpoint.js').Target} Target */
 /** @typedef {{ from: number, to: number }} Heights both belong to them */
 /**
@@ -59,6 +61,10 @@ export function despitePruning(read) {
 export async function joinPages(first, { before, limit, head }, others, read) {
   const end = before ? position(before) : { height: head, index: 1 };
   const top = end.index === 0 ? end.height - 1 : end.height;
+  // Otherwise a node could list a true payment again on a later page.
+  const repeats = (/** @type {{ transactions: any[], next: unknown }} */ { transactions, next }) =>
+    before && (transactions.some((one) => newestFirst(one, end) <= 0) || newestFirst(position(`${next ?? before}`), end) < 0);
+  if (repeats(first)) throw invalid('a page of the history repeats another');
   const pages = [first];
   for (const node of others) {
     const gap = missingFrom(pages, top).at(-1);
@@ -68,7 +74,7 @@ export async function joinPages(first, { before, limit, head }, others, read) {
     const page = await read(node, '0-0', AbortSignal.timeout(FURTHER_NODE_MS))
       .then(() => read(node, isBelow ? `${gap.to + 1}-0` : before))
       .catch(() => null);
-    if (page) pages.push(isBelow ? { ...page, to_height: Math.min(page.to_height, gap.to) } : page);
+    if (page && !repeats(page)) pages.push(isBelow ? { ...page, to_height: Math.min(page.to_height, gap.to) } : page);
   }
   const missing = missingFrom(pages, top);
   const [cut] = pages.flatMap(({ next }) => (next ? [position(`${next}`)] : [])).sort(newestFirst);

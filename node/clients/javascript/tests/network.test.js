@@ -230,6 +230,10 @@ test('a history is verified with its blocks', async (t) => {
       await assert.rejects(client.history(of), { code: 'verification_failed' }, String(lie));
     }
   }
+  let listed;
+  alterAnswers(t, (answer) => answer.to_height && (answer.transactions = listed ??= answer.transactions));
+  const { next } = await client.history({ account: bob.address }, { limit: 1 });
+  await assert.rejects(client.history({ account: bob.address }, { before: next }), { code: 'verification_failed' });
 });
 
 test('without cryptography, answers are marked as unverified', async (t) => {

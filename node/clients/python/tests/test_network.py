@@ -215,6 +215,16 @@ class NetworkTest(unittest.TestCase):
                 for lie in ({"index": 9}, {"height": other}, {"time": 1}, {"outcome": "not_a_writer"}, foreign):
                     with self.subTest(lie=lie):
                         self.assert_code("verification_failed", read)
+
+        def repeat(path: str, body: bytes | None = None, seconds: float = 10) -> tuple[int, Any]:
+            """Sends the first page of a history again as its second."""
+            if "/transactions?" not in path:
+                return honest(path, body, seconds)
+            status, answer = honest(path.partition("?")[0], body, seconds)
+            return status, answer | {"next": None if "before=" in path else f"{written}-0"}
+
+        with mock.patch.object(client.nodes[0], "request", repeat):
+            self.assert_code("verification_failed", list, client.history(space="mine"))
         transaction = next(client.history(account=dave.address))
         client.nodes = [LyingNode(self.testnet.urls[0], {"transaction": foreign["transaction"]})]
         self.assert_code("verification_failed", client.transaction, transaction.id)

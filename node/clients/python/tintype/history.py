@@ -83,6 +83,7 @@ def join_pages(
 ) -> JoinedPage:
     """Asks `others` for the blocks that the page `first` lacks, below the position `before`, or
     else up to the height `head`. `read` gets a node and a position."""
+    _check_below(first, before)
     top = head
     if before is not None:
         height, index = position(before)
@@ -102,6 +103,7 @@ def join_pages(
             node.get(api_path("status"), FURTHER_NODE_SECONDS)
             page = read_despite_pruning(read, node, f"{end + 1}-0" if end < top else before)
             _cut([page])  # A page with a false position is left out.
+            _check_below(page, before)
             pages.append(page)
             covered.append((page.from_height, min(page.to_height, end) if end < top else page.to_height))
     missing, cut = gaps(), _cut(pages)
@@ -113,6 +115,15 @@ def join_pages(
         max(last for _, last in covered),
         tuple(missing),
     )
+
+
+def _check_below(page: HistoryPage, before: str | None) -> None:
+    """Otherwise a node could list a true payment again on a later page."""
+    if before is None:
+        return
+    end = position(before)
+    if any((one.height, one.index) >= end for one in page.transactions) or position(page.next or before) > end:
+        raise NotVerifiedError("verification_failed", "a page of the history repeats another", "ask another node")
 
 
 def _missing_of(page: HistoryPage) -> tuple[Heights, ...]:

@@ -1,0 +1,65 @@
+//! Tells a false answer from an incomplete one, and from one that needs another genesis.
+
+use crate::{
+    failure::{Exit, Failure},
+    nodes::saved_proof::header_in,
+};
+use ledger::{block::Header, genesis::Genesis, hash::ChainId};
+use serde_json::{Value, json};
+
+fn unverified(why: &str) -> Failure {
+    let message = format!("cannot verify the answer in the file: {why}");
+    Failure::new(Exit::Disagreement, "unverified", message)
+}
+
+pub fn incomplete(field: &str) -> Failure {
+    unverified(&format!("its field `{field}` is missing"))
+}
+
+/// `genesis` is `None` with `--trust`. `path_chain` is the chain at which the file's trust path starts.
+pub fn with_advice(
+    failure: Failure,
+    document: &Value,
+    genesis: Option<&Genesis>,
+    path_chain: Option<ChainId>,
+) -> Failure {
+    if failure.exit != Exit::Disagreement {
+        return failure;
+    }
+    let header = header_in(document).map(|certified| certified.header);
+    if let (Some(genesis), Some(header)) = (genesis, &header) {
+        let needed = path_chain.unwrap_or(header.chain);
+        if needed != genesis.chain_id() {
+            return other_genesis(genesis, needed, header);
+        }
+    }
+    if failure.code != "unverified" {
+        return failure.help("do not rely on this file");
+    }
+    let mut advice = "save the answer again with `tintype query ... --json --proof`".to_owned();
+    advice.extend(header.map(|header| format!(
+        ". If only headers or validators are missing, --trust {}:HASH also works, with the hash of that block from a source that you trust",
+        header.height
+    )));
+    failure.help(format!(
+        "the proof is incomplete, so the answer may be true or false; {advice}"
+    ))
+}
+
+fn other_genesis(genesis: &Genesis, needed: ChainId, header: &Header) -> Failure {
+    let help = match genesis.continues.filter(|last| last.chain_id == needed) {
+        Some(last) if header.height > last.height => format!(
+            "the restore has undone the answer's block {}, because it continued from block {}. To check what the old chain said, set --genesis to the genesis.json from before the restore",
+            header.height, last.height
+        ),
+        Some(_) => "set --genesis to the genesis.json from before the restore".into(),
+        None => "set --genesis to the genesis.json that was in use when the answer was saved, from a source that you trust; each restore makes a new one".into(),
+    };
+    let why = format!(
+        "it needs the genesis of chain {needed}, not that of chain {:.12}",
+        genesis.chain_id()
+    );
+    unverified(&why)
+        .help(help)
+        .with_details(&json!({"needed_chain_id": needed}))
+}

@@ -1,0 +1,148 @@
+//! Reads a saved answer as JSON, and compares its fields with those that were verified.
+
+use crate::failure::{Failure, Result};
+use serde::{
+    Deserialize, Deserializer,
+    de::{self, DeserializeOwned, MapAccess, SeqAccess, Visitor},
+};
+use serde_json::Value;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
+
+/// The most unproven fields that a report names. No release writes more than a few dozen.
+const UNPROVEN_FIELDS_MAX: usize = 1000;
+
+pub fn parse(text: &str) -> Result<Value> {
+    serde_json::from_str::<UniqueFields>(text).map_err(unreadable)?;
+    let mut document: Value = serde_json::from_str(text).map_err(unreadable)?;
+    // `tintype query` puts these under `node_says`. The API's own answers have them at the top level.
+    for name in ["next_nonce", "records", "bytes", "records_root"] {
+        if let Some(value) = document["node_says"].get(name).cloned()
+            && document.get(name).is_none()
+        {
+            document[name] = value;
+        }
+    }
+    Ok(document)
+}
+
+pub fn read<T: DeserializeOwned>(document: &Value) -> Result<T> {
+    T::deserialize(document).map_err(unreadable)
+}
+
+pub fn unreadable(why: impl fmt::Display) -> Failure {
+    Failure::failed("bad_answer", format!("cannot read the answer: {why}")).help(
+        "save the output of `tintype query ... --json --proof`, or of `tintype picture prove ... --json`",
+    )
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Mismatch {
+    /// Nothing was verified about the field.
+    Unknown,
+    /// The field has another value than the verified one.
+    Differs,
+}
+
+/// The fields of `saved` that `verified` does not confirm, by paths such as `operations.amount`.
+pub fn mismatches(saved: &Value, verified: &Value) -> Result<BTreeMap<String, Mismatch>> {
+    let mut found = BTreeMap::new();
+    compare(saved, Some(verified), &mut Vec::new(), &mut found)?;
+    Ok(found)
+}
+
+fn compare<'a>(
+    saved: &'a Value,
+    verified: Option<&Value>,
+    path: &mut Vec<&'a str>,
+    found: &mut BTreeMap<String, Mismatch>,
+) -> Result {
+    let mismatch = match (saved, verified) {
+        (Value::Object(saved), Some(Value::Object(verified))) => {
+            for (name, value) in saved {
+                path.push(name);
+                compare(value, verified.get(name), path, found)?;
+                path.pop();
+            }
+            return Ok(());
+        }
+        (Value::Array(saved), Some(Value::Array(verified))) if saved.len() == verified.len() => {
+            let mut pairs = saved.iter().zip(verified);
+            return pairs.try_for_each(|(one, other)| compare(one, Some(other), path, found));
+        }
+        _ if saved == verified.unwrap_or(&Value::Null) => return Ok(()),
+        (_, Some(_)) => Mismatch::Differs,
+        (_, None) => Mismatch::Unknown,
+    };
+    let worst = found.entry(path.join(".")).or_insert(mismatch);
+    *worst = mismatch.max(*worst);
+    if found.len() > UNPROVEN_FIELDS_MAX {
+        return Err(unreadable(format!(
+            "it has more than {UNPROVEN_FIELDS_MAX} unknown fields"
+        )));
+    }
+    Ok(())
+}
+
+/// Any JSON in which no object repeats a field. `serde_json` keeps the last of two values, while a
+/// person or another parser may read the first.
+struct UniqueFields;
+
+impl<'de> Deserialize<'de> for UniqueFields {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Visited<D::Error> {
+        deserializer.deserialize_any(Self)
+    }
+}
+
+type Visited<E> = std::result::Result<UniqueFields, E>;
+
+impl<'de> Visitor<'de> for UniqueFields {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("JSON")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Visited<A::Error> {
+        let mut names = BTreeSet::<String>::new();
+        while let Some((name, Self)) = map.next_entry()? {
+            if let Some(name) = names.replace(name) {
+                return Err(de::Error::custom(format!(
+                    "the field `{name:.64}` is repeated"
+                )));
+            }
+        }
+        Ok(self)
+    }
+
+    fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Visited<A::Error> {
+        while list.next_element::<Self>()?.is_some() {}
+        Ok(self)
+    }
+
+    fn visit_unit<E>(self) -> Visited<E> {
+        Ok(self)
+    }
+
+    fn visit_bool<E>(self, _: bool) -> Visited<E> {
+        Ok(self)
+    }
+
+    fn visit_i64<E>(self, _: i64) -> Visited<E> {
+        Ok(self)
+    }
+
+    fn visit_u64<E>(self, _: u64) -> Visited<E> {
+        Ok(self)
+    }
+
+    fn visit_f64<E>(self, _: f64) -> Visited<E> {
+        Ok(self)
+    }
+
+    fn visit_str<E>(self, _: &str) -> Visited<E> {
+        Ok(self)
+    }
+}

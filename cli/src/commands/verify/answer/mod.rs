@@ -1,0 +1,260 @@
+//! `tintype verify answer`: verifies a saved answer offline, with the genesis or a trusted block.
+//!
+//! The check for each kind of answer returns the fields that it has verified. Whatever else the file
+//! contains is reported as not proven, so a field that no check knows cannot pass as verified.
+
+mod advice;
+mod block;
+mod document;
+mod state;
+
+use crate::{
+    failure::Result,
+    names::Names,
+    nodes::{context::Context, saved_proof::SAVED_PROOF_BYTES_MAX},
+    output::table::{fields, grouped},
+    testnet::Testnet,
+    text::operation::describe,
+};
+use advice::{incomplete, with_advice};
+use clap::Args;
+use client::{ProofChecker, TrustPath, api};
+use document::{Mismatch, mismatches, read, unreadable};
+use ledger::{
+    block::Header,
+    genesis::Genesis,
+    hash::{BlockHash, StateRoot},
+    light::Checkpoint,
+    transaction::Operation,
+    units::{Height, TimestampMs},
+};
+use node::config::read_genesis_as_client;
+use recovery::input;
+use serde::Serialize;
+use serde_json::{Value, json};
+use std::path::PathBuf;
+
+const OLD_KEYS_ASSUMPTION: &str = "no keys with a third of the voting power, at any height since the \
+    genesis, have signed a false chain, even after they were retired. To do without this assumption, \
+    pass --trust with the hash of this block from a source that you trust";
+
+#[derive(Debug, Args)]
+pub struct AnswerArgs {
+    /// File with an answer for a transaction, reference, account, record, space, block, the validators or the parameters, or a proof from `picture prove`
+    pub file: PathBuf,
+    /// The chain's genesis [default: the one in the folder set with --dir]
+    #[arg(long, value_name = "FILE")]
+    pub genesis: Option<PathBuf>,
+    /// Trust this block instead of the genesis. It must be the block of the answer's `header`
+    #[arg(long, value_name = "HEIGHT:HASH", conflicts_with = "genesis")]
+    pub trust: Option<Checkpoint>,
+}
+
+/// A file's content, and what it is verified with.
+#[derive(Clone, Copy)]
+struct SavedAnswer<'a> {
+    document: &'a Value,
+    checker: &'a ProofChecker<'a>,
+    /// A trusted block needs no certificate.
+    checks_certificates: bool,
+    names: &'a Names,
+}
+
+struct CheckedAnswer {
+    about: String,
+    height: Height,
+    state_root: StateRoot,
+    /// `None` for the genesis state.
+    header: Option<Header>,
+    /// The verified fields that the answer is about.
+    proven: Value,
+    /// The other verified fields, such as the proof itself.
+    evidence: Value,
+    /// The fields that this kind of answer never proves, at any depth.
+    not_proven: &'static [&'static str],
+    /// The operations of a transaction.
+    operations: Vec<Operation>,
+}
+
+#[derive(Debug, Serialize)]
+struct AnswerCheckReport {
+    about: String,
+    height: Height,
+    state_root: StateRoot,
+    block_hash: Option<BlockHash>,
+    time: Option<TimestampMs>,
+    /// Whether all fields that a proof can cover are proven.
+    verified: bool,
+    /// What the proof covers, such as the balance of an account.
+    proven: Value,
+    /// The fields that no proof covers. The node may have sent anything there.
+    not_proven: Vec<String>,
+    /// What must be true of old keys. `None` if the result rests on no signature.
+    assumption: Option<&'static str>,
+}
+
+/// # Errors
+/// Exit code 4 if the answer is invalid, or if the proof in the file is not sufficient.
+pub fn run(context: &Context, args: &AnswerArgs) -> Result {
+    let (mut checker, genesis) = if let Some(trusted) = args.trust {
+        (ProofChecker::offline_with_block(trusted), None)
+    } else {
+        let genesis = read_genesis(context, args)?;
+        (ProofChecker::offline(genesis.clone()), Some(genesis))
+    };
+    let document = document::parse(&input::text(&args.file, SAVED_PROOF_BYTES_MAX)?)?;
+    let path: Option<TrustPath> = read(&document["trust_path"])?;
+    let path_chain = path.as_ref().map(|path| path.chain_id);
+    let path = path.filter(|_| path_chain == genesis.as_ref().map(Genesis::chain_id));
+    if let Some(path) = &path {
+        checker = checker.with_trust_path(path.clone());
+    }
+    let names = Names::of(&context.dir);
+    let saved = SavedAnswer {
+        document: &document,
+        checker: &checker,
+        checks_certificates: genesis.is_some(),
+        names: &names,
+    };
+    let advise = |failure| with_advice(failure, &document, genesis.as_ref(), path_chain);
+    let mut checked = saved.check().map_err(advise)?;
+    let rests_on_keys = genesis.is_some() && checked.header.is_some();
+    checked.evidence["trust_path"] = json!(path.filter(|_| rests_on_keys));
+    let report = AnswerCheckReport {
+        not_proven: checked.unproven_fields(&document)?,
+        about: checked.about,
+        height: checked.height,
+        state_root: checked.state_root,
+        block_hash: checked.header.as_ref().map(Header::hash),
+        time: checked.header.map(|header| header.time),
+        verified: true,
+        proven: checked.proven,
+        assumption: rests_on_keys.then_some(OLD_KEYS_ASSUMPTION),
+    };
+    context
+        .out
+        .result(&report, || report.text(&checked.operations, &names));
+    Ok(())
+}
+
+fn read_genesis(context: &Context, args: &AnswerArgs) -> Result<Genesis> {
+    match &args.genesis {
+        Some(file) => Ok(read_genesis_as_client(file)?),
+        None => Testnet::at(&context.dir).genesis().map_err(|failure| {
+            failure.help("set --genesis to the chain's genesis.json, --dir to the folder that contains it, or --trust to the answer's block")
+        }),
+    }
+}
+
+impl SavedAnswer<'_> {
+    fn check(&self) -> Result<CheckedAnswer> {
+        let has = |field: &str| self.document.get(field).is_some();
+        if has("waited_with") {
+            self.waiting()
+        } else if has("transactions") {
+            self.block()
+        } else if has("balance") {
+            self.account()
+        } else if has("key_hex") {
+            self.record()
+        } else if has("owner") {
+            self.space()
+        } else if has("validators") {
+            self.entry::<api::Validators>(&(), "the validators".into())
+        } else if has("parameters") {
+            self.entry::<api::ChainParameters>(&(), "the parameters".into())
+        } else if has("operations_hash") {
+            self.reference()
+        } else if has("absent") {
+            self.absence()
+        } else if has("error") {
+            Err(unreadable(
+                "it is an error that does not name an absent entry",
+            ))
+        } else if has("status") && has("id") {
+            self.transaction()
+        } else {
+            Err(unreadable("unknown type of answer"))
+        }
+    }
+
+    /// A field without which the answer cannot be verified.
+    fn evidence(&self, name: &str) -> Result<&Value> {
+        let value = self.document.get(name).filter(|value| !value.is_null());
+        value.ok_or_else(|| incomplete(name))
+    }
+
+    /// Fails if the file contradicts one of the fields in `proven`.
+    fn require(&self, proven: &Value) -> Result {
+        let mut all = mismatches(self.document, proven)?.into_iter();
+        match all.find(|(_, mismatch)| *mismatch == Mismatch::Differs) {
+            Some((path, _)) => {
+                let why = format!("its field `{path}` does not match its proof");
+                Err(self.checker.invalid_answer(&why).into())
+            }
+            None => Ok(()),
+        }
+    }
+}
+
+impl CheckedAnswer {
+    fn verified_fields(&self) -> Value {
+        let of_any_answer = json!({"verified": true, "node_says": {}});
+        let parts = [&of_any_answer, &self.evidence, &self.proven];
+        parts
+            .into_iter()
+            .filter_map(Value::as_object)
+            .flat_map(Clone::clone)
+            .collect()
+    }
+
+    fn unproven_fields(&self, document: &Value) -> Result<Vec<String>> {
+        let is_listed = |path: &str| {
+            self.not_proven
+                .contains(&path.rsplit('.').next().unwrap_or(path))
+        };
+        let further = mismatches(document, &self.verified_fields())?.into_keys();
+        let listed = self.not_proven.iter().map(ToString::to_string);
+        Ok(listed
+            .chain(further.filter(|path| !is_listed(path)))
+            .collect())
+    }
+}
+
+impl AnswerCheckReport {
+    fn text(&self, operations: &[Operation], names: &Names) -> String {
+        let verdict = match (self.assumption, self.block_hash) {
+            (Some(_), _) => "yes: proof and certificate are valid",
+            (None, Some(_)) => "yes: the proof matches the trusted block",
+            (None, None) => "yes: the proof matches the genesis",
+        };
+        let mut rows = vec![
+            ("about", self.about.clone()),
+            ("height", self.height.to_string()),
+        ];
+        rows.extend(self.time.map(|time| ("time", time.to_string())));
+        rows.extend(self.block_hash.map(|hash| ("block", hash.to_string())));
+        rows.push(("state root", self.state_root.to_string()));
+        rows.push(("verified", verdict.into()));
+        // Lists are only in the JSON document.
+        for (name, value) in self.proven.as_object().into_iter().flatten() {
+            let text = match value {
+                _ if ["height", "block_hash", "state_root"].contains(&&**name) => continue,
+                Value::String(text) => text.clone(),
+                Value::Number(number) => number.as_u64().map_or(number.to_string(), grouped),
+                _ => continue,
+            };
+            rows.push((name, text));
+        }
+        rows.extend(
+            operations
+                .iter()
+                .map(|one| ("operation", describe(one, names))),
+        );
+        if !self.not_proven.is_empty() {
+            rows.push(("not proven", self.not_proven.join(", ")));
+        }
+        rows.extend(self.assumption.map(|text| ("assumption", text.into())));
+        fields(&rows)
+    }
+}

@@ -1,0 +1,58 @@
+"""An auditor who saves proofs, and verifies them offline after whatever happens to the chain."""
+
+import json
+from typing import Any
+
+from nodes import Node, command
+from promises import Promise, expect
+from sending import can_send
+from world import EVERYBODY, World, step
+
+LATER_SECONDS = 400 * 24 * 3600
+KEPT_PROOFS_MAX = 3
+
+
+def a_question(world: World) -> tuple[list[object], dict[str, Any]]:
+    """A query, and fields that its proof must show."""
+    random, chain = world.random, world.chain
+    account = world.address(random.choice(EVERYBODY))
+    absent = {"kind": "reference", "account": account, "reference": "never used"}
+    questions: list[tuple[list[object], dict[str, Any]]] = [(["reference", account, "never used"], {"absent": absent})]
+    if chain.state.references:
+        (sender, text), (id, height) = random.choice(list(chain.state.references.items()))
+        questions.append((["reference", sender, "--", text], {"id": id, "height": height}))
+    kept = [one for one in chain.executed.values() if one.height >= world.past_from]
+    for one in random.sample(kept, min(2, len(kept))):
+        status = "committed" if one.effect.outcome == "applied" else "failed"
+        questions.append((["tx", one.transaction.id], {"height": one.height, "status": status}))
+    return random.choice(questions)
+
+
+def has_transaction(node: Node, id: object) -> bool:
+    height = (node.get(f"transactions/{id}") or {}).get("height")
+    return bool(height and node.get(f"blocks/{height}"))
+
+
+@step(3, lambda world: can_send(world) and world.is_calm())
+def save_proof(world: World) -> None:
+    world.settle()
+    line, truth = a_question(world)
+    world.note(f"an auditor saves a proof of {line}, and verifies the last ones")
+    options = ("--proof", "--min-height", world.chain.height, "--dir", world.net.desk)
+    holders = [node for node in world.running() if line[0] == "tx" and has_transaction(node, line[1])]
+    code, answer = command(world.program, "query", *options, *line)
+    if code != 0 and line[0] == "tx" and not any(has_transaction(node, line[1]) for node in holders):
+        return
+    expect(code == (3 if "absent" in truth else 0), Promise.READ, f"no proof of {line}: {answer!s:.500}")
+    file, genesis = world.new_folder("proof"), world.new_folder("genesis")
+    file.write_text(json.dumps(answer))
+    genesis.write_text(json.dumps(world.net.genesis))
+    saved = [*world.kept.get("proofs", ()), (file, genesis, world.net.chain_id, truth)]
+    world.kept["proofs"] = saved[-KEPT_PROOFS_MAX:]
+    for file, genesis, chain_id, truth in saved:
+        code, report = command(world.program, "verify", "answer", file, "--genesis", genesis, clock=LATER_SECONDS)
+        is_true = code == 0 and report["proven"] | truth == report["proven"]
+        expect(is_true, Promise.READ, f"{file.name} shows {report!s:.500}, and not {truth}")
+        if chain_id != world.net.chain_id:
+            _, report = command(world.program, "verify", "answer", file, "--genesis", world.net.genesis_file)
+            expect(report.get("needed_chain_id") == chain_id, Promise.PAST, f"{file.name} names no genesis: {report}")
