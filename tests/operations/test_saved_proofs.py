@@ -11,9 +11,9 @@ from typing import Any
 from harness import fixtures
 from harness.pages import BLOCK
 from harness.program import BURNER, ROOT, Program, eventually, fetch, stop, text_of
-from harness.scene import LAST_VALID, PAY, PAYEE, Scene
+from harness.scene import LAST_VALID, PAYEE, Scene
 
-from tintype import Client, Genesis, SecretKey, Sender, Transaction, call, deploy
+from tintype import Client, Genesis, SecretKey, Sender, Transaction, Transfer, call, deploy
 
 GENESIS = "--genesis testnet/genesis.json"
 LATER_SECONDS = 400 * 24 * 3600
@@ -90,6 +90,7 @@ class Pruned(Auditor):
     def prepare(cls) -> None:
         program, limit = cls.program, "--keep-blocks 20"
         program.start_testnet(f"--validators 1 --snapshot-interval 10 {limit}")
+        program("tx parameter block_bytes_max 8192 transaction_bytes_max 4096 value_bytes_max 1024")
         replace_validator(program, "node0", "second", limit)
         height = replace_validator(program, "second", "third", limit)
 
@@ -101,18 +102,17 @@ class Pruned(Auditor):
         url = program.url("testnet/third")
         client = Client(url, trust=Genesis.load(program.folder / "testnet/genesis.json"))
         key = SecretKey.load(program.folder / "testnet/keys/carol")
-        sender = Sender(client, key)
-        sender.send(deploy("idler", IDLER))
-        called = sender.send(call("idler", "burn", {"share": 0.1 + 0.2}))
-        chain = program.status("testnet/third")["chain_id"]
-        failed = Transaction.sign(key, chain, client.account(key.address).nonce, LAST_VALID, [call("idler", "none")])
-        fetch(f"{url}/v1/transactions", {"transaction": failed.encoded.hex()})
-        # It waits for the nonces before it.
-        waiting = Transaction.sign(key, chain, failed.nonce + 2, LAST_VALID, [PAY])
-        fetch(f"{url}/v1/transactions", {"transaction": waiting.encoded.hex()})
-        pictured = program("snapshot take")["height"]
-        program.reach("testnet/third", pictured + 2)
-        cls.saved = {"picture": program(f"picture prove {waiting.id} {pictured}")}
+        Sender(client, key).send(deploy("idler", IDLER))
+        # These fill more than ten blocks, so the last one waits at a snapshot height.
+        contents = [*[[Transfer(key.address, 1)] * 64] * 40, [call("idler", "none")]]
+        chain, first = program.status("testnet/third")["chain_id"], client.account(key.address).nonce
+        sent = [Transaction.sign(key, chain, nonce, LAST_VALID, one) for nonce, one in enumerate(contents, first)]
+        fetch(f"{url}/v1/transactions", [{"transaction": one.encoded.hex()} for one in sent])
+        failed = sent[-1]
+        pictured = (fetch(f"{url}/v1/transactions/{failed.id}?wait=30")["height"] - 1) // 10 * 10
+        program.reach("testnet/third", pictured + 3)
+        cls.saved = {"picture": program(f"picture prove {failed.id} {pictured}")}
+        called = Sender(client, key).send(call("idler", "burn", {"share": 0.1 + 0.2}))
         paid = program("tx transfer alice bob 5 --reference INV-7 --memo rent")
         program("tx space create notes --key testnet/keys/alice")
         program("tx put notes hello world --key testnet/keys/alice")

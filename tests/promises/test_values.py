@@ -86,6 +86,12 @@ class Values(Scene):
         self.program.write("call.json", saved | {"result": 1})
         self.assert_fails(verify, 4, "verification_failed")
 
+    def test_a_saved_absence_is_verified_after_a_change_of_the_validators(self) -> None:
+        self.net.set_power("a", 2, ["a"], "a")
+        self.program.write("absent.json", self.program("query space none --proof --dir a", 3))
+        report = self.program(f"verify answer absent.json --genesis {self.genesis}")
+        self.assertEqual(report["proven"], {"absent": {"kind": "space", "space": "none"}})
+
     def test_python_gives_integers_on_every_path(self):
         receipt, query = self.client.receipt(self.call.id), self.client.query("echo", "echo", VALUE)
         (streamed,) = next(self.client.events(start=self.height, space="echo")).receipts
