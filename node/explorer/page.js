@@ -216,8 +216,9 @@ export class Page {
 
   /** What is wrong with the whole chain. The first page has it as its title. @type {() => Content} */
   #alarm() {
-    const [first] = this.#network && this.context.route.page !== '' ? headline(this.#network) : [];
-    return first?.isWrong && h('p', { class: 'alarm' }, h('a', { href: link('') }, first.text));
+    const parts = this.#network && this.context.route.page !== '' ? headline(this.#network) : [];
+    const text = parts.filter(({ isDetail }) => !isDetail).map((part) => part.text);
+    return parts[0]?.isWrong && h('p', { class: 'alarm' }, h('a', { href: link('') }, text));
   }
 
   /** @type {() => Content} */

@@ -9,8 +9,8 @@ const PAGES = [
   ['', 'Now'],
   ['blocks', 'Blocks', 'block', 'transaction'],
   ['state', 'State', 'account', 'space', 'program', 'record'],
-  ['snapshots', 'Snapshots', 'snapshot', 'changes', 'difference'],
-  ['nodes', 'Nodes'],
+  ['snapshots', 'Snapshots', 'snapshot', 'changes'],
+  ['nodes', 'Nodes', 'difference'],
 ];
 
 /** @type {(context: Context) => void} */

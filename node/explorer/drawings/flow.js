@@ -27,7 +27,7 @@ export const isQuiet = ({ nodes, speed }) => speed.transactions < 1 && nodes.eve
 /** @type {(summary: Summary) => Content} */
 export function flow(summary) {
   const { nodes, last } = summary;
-  const waiting = nodes.filter((node) => node.isSeen && node.since === null);
+  const waiting = nodes.filter((node) => node.answers);
   const most = Math.max(...waiting.map((node) => node.waiting), 0);
   const label = last
     ? `${counted(most, 'transaction')} waiting. Block ${count(last.height)} has ${counted(last.sent, 'transaction')}.`
@@ -68,7 +68,7 @@ function drawWaiting(nodes, most, bottom) {
 }
 
 /** @type {(summary: Summary, width: number, bottom: number) => Content} */
-function drawBars({ bars, nodes, agreement }, width, bottom) {
+function drawBars({ bars, nodes, snapshots }, width, bottom) {
   const shown = bars.slice(0, Math.max(Math.floor((width + 4) / BAR), 1));
   const most = roundUp(Math.max(...shown.map((bar) => bar.transactions), 10));
   const colors = new Map(nodes.map((node) => [node.address ?? '', colorOf(node.number)]));
@@ -76,7 +76,7 @@ function drawBars({ bars, nodes, agreement }, width, bottom) {
   let free = -Infinity;
   // The bars move to the right as new ones come.
   const drawn = shown.map((bar, index) => {
-    const snapshot = agreement.heights.find((height) => height >= bar.from && height <= bar.to);
+    const snapshot = snapshots.find((height) => height >= bar.from && height <= bar.to);
     // A label is in the middle below its mark, or begins or ends there if it would be cut off.
     const x = index * BAR;
     const mark = x + 6;

@@ -4,7 +4,7 @@
 // proposers, and dots are the votes that came back. All of them were really there.
 
 import { h } from '../lib/element.js';
-import { duration, shortened } from '../lib/text.js';
+import { duration, firstOf, shortened } from '../lib/text.js';
 import { colorOf, drawing } from './drawing.js';
 import { drawLink } from './links.js';
 
@@ -25,14 +25,14 @@ export function activity(node, { certificate, speed, now, nodeNow, last }) {
         ? `joining, ${Math.floor((100 * sync.chunks_done) / sync.chunks_total)} %`
         : 'catching up';
     case 'behind':
-      return `${node.behind} blocks behind`;
+      return `${node.behind} behind`;
     case 'down':
     case 'absent':
       return `${node.condition} ${duration(nodeNow - absence.absent_since)}`;
     case 'lost':
       return 'no answer';
-    case 'diverged':
-      return 'left the chain';
+    case 'waiting':
+      return 'no quorum';
     default:
       return node.condition;
   }
@@ -41,71 +41,83 @@ export function activity(node, { certificate, speed, now, nodeNow, last }) {
 /** @type {(node: NetworkNode) => boolean} */
 export const isFailing = ({ condition }) => ['down', 'absent', 'lost', 'diverged', 'outdated'].includes(condition);
 
-/**
- * Where the nodes are: on an ellipse, and a single one that is no validator in the middle.
- * @type {(nodes: NetworkNode[], width: number, height: number, margin: { x: number, y: number }) => { x: number, y: number }[]}
- */
-export function places(nodes, width, height, margin) {
-  const others = nodes.filter(({ isValidator }) => !isValidator);
-  const outside = others.length === 1 ? nodes.filter(({ isValidator }) => isValidator) : nodes;
+/** @typedef {import('./links.js').Point} Point */
+
+/** Points on an ellipse. @type {(length: number, width: number, height: number, margin: Point) => Point[]} */
+export function places(length, width, height, margin) {
   // Four nodes are the corners of a rectangle. Otherwise the first one is at the top.
-  const [turn, reach] = outside.length === 4 ? [-0.5, Math.SQRT2] : [0, 1];
-  return nodes.map((node) => {
-    const index = outside.indexOf(node);
-    if (index < 0) return { x: width / 2, y: height / 2 };
-    const angle = (2 * Math.PI * (index + turn)) / outside.length - Math.PI / 2;
+  const [turn, reach] = length === 4 ? [-0.5, Math.SQRT2] : [0, 1];
+  return Array.from({ length }, (_, index) => {
+    const angle = (2 * Math.PI * (index + turn)) / length - Math.PI / 2;
     const along = (/** @type {number} */ size, /** @type {number} */ edge, /** @type {number} */ part) =>
       size / 2 + (size / 2 - edge) * reach * part;
     return { x: along(width, margin.x, Math.cos(angle)), y: along(height, margin.y, Math.sin(angle)) };
   });
 }
 
-/** More nodes than this have no names beside them. */
-const NAMED_MAX = 12;
+/** More nodes are tiles, because their links would cover each other. */
+const LINKED_MAX = 8;
+/** Of more nodes, only the first failing ones are named. */
+const NAMED_MAX = 20;
+const FAILING_MAX = 6;
 
 /** @type {(summary: Summary) => Content} */
 export function networkGraph(summary) {
-  /** @type {{ nodes: NetworkNode[] }} */
   const { nodes } = summary;
-  const label = nodes.map((node) => `${node.name} ${activity(node, summary)}`).join(', ');
-  return drawing('network-graph', nodes.length > 6 ? 330 : 250, label, (width, height) => {
-    const isNamed = nodes.length <= NAMED_MAX;
-    const radius = nodes.length > NAMED_MAX ? 11 : nodes.length > 6 ? 17 : 25;
-    const margin = { x: isNamed ? Math.max(radius + (width < 400 ? 82 : 95), width / 2 - 190) : radius + 8, y: radius + 8 };
-    const at = places(nodes, width, height, margin);
+  const sides = [...new Set(nodes.map(({ side }) => side))].map((side) => nodes.filter((node) => node.side === side));
+  const describe = (/** @type {NetworkNode} */ node) => `${node.name} ${activity(node, summary)}`;
+  if (nodes.length <= LINKED_MAX) return ring(summary, sides, nodes.map(describe).join(', '));
+  const isNamed = nodes.length <= NAMED_MAX;
+  const tile = (/** @type {NetworkNode} */ node) =>
+    h(
+      'svg',
+      { key: node.name, viewBox: isNamed ? '-44 -20 88 76' : '-19 -19 38 38', role: 'img' },
+      h('title', null, describe(node)),
+      drawNode(node, summary, { x: 0, y: 0 }, 14, isNamed && { x: 0, y: 32, 'text-anchor': 'middle' }),
+    );
+  return [
+    sides.map((side) => h('div', { class: `tiles ${isNamed ? 'named' : ''} ${side[0].side === undefined ? '' : 'side'}` }, side.map(tile))),
+    !isNamed && h('p', { class: 'caption bad' }, firstOf(nodes.filter(isFailing).map(describe), FAILING_MAX).join(', ')),
+  ];
+}
+
+/** @type {(summary: Summary, sides: NetworkNode[][], label: string) => Content} */
+function ring(summary, sides, label) {
+  const nodes = sides.flat();
+  const radius = nodes.length > 4 ? 19 : 25;
+  return drawing('network-graph', nodes.length > 5 ? 330 : nodes.length > 4 ? 280 : 250, label, (width, height) => {
+    const margin = { x: Math.max(radius + (width < 400 ? 82 : 95), width / 2 - 190), y: radius + (nodes.length === 4 ? 8 : 36) };
+    const at = places(nodes.length, width, height, margin);
     const ends = nodes.map((node, index) => ({ ...at[index], name: node.name, isFailing: isFailing(node) }));
+    const outline = (/** @type {NetworkNode[]} */ side) => side.map((node) => at[nodes.indexOf(node)]).map(({ x, y }) => `${x} ${y}`);
+    // Labels are outside the ring, where no links are.
+    const labelAt = (/** @type {Point} */ { x, y }) => {
+      const aside = x - width / 2;
+      if (Math.abs(aside) < 1) return { x, y: y < height / 2 ? y - radius - 24 : y + radius + 17, 'text-anchor': 'middle' };
+      return { x: x + Math.sign(aside) * (radius + 12), y: y - 3, 'text-anchor': aside < 0 ? 'end' : 'start' };
+    };
     return [
-      isNamed && h('g', null, ends.flatMap((a, index) => ends.slice(index + 1).map((b) => drawLink(summary.faults, a, b)))),
-      h(
-        'g',
-        { class: 'movement' },
-        summary.movement.flatMap((certificate) => movement(certificate, nodes, at)),
-      ),
-      nodes.map((node, index) => drawNode(node, at[index], radius, isNamed ? activity(node, summary) : null, at[index].x < width / 2 - 1)),
+      sides.map((side) => side[0].side !== undefined && h('path', { class: 'side', d: `M${outline(side).join('L')}Z`, 'stroke-width': 2 * radius + 16 })),
+      h('g', null, ends.flatMap((a, index) => ends.slice(index + 1).map((b) => drawLink(summary.faults, a, b)))),
+      h('g', { class: 'movement' }, summary.movement.flatMap((certificate) => movement(certificate, nodes, at))),
+      nodes.map((node, index) => drawNode(node, summary, at[index], radius, labelAt(at[index]))),
     ];
   });
 }
 
-/** @typedef {import('./links.js').Point} Point */
-
-/** @type {(node: NetworkNode, at: Point, radius: number, doing: string | null, isLeft: boolean) => Content} */
-function drawNode(node, { x, y }, radius, doing, isLeft) {
-  const size = node.isValidator ? radius : radius * 0.7;
-  const hasRing = node.isValidator ? node.isVoting : node.condition === 'follows';
-  const side = { x: x + (isLeft ? -1 : 1) * (size + 12), 'text-anchor': isLeft ? 'end' : 'start' };
+/** @type {(node: NetworkNode, summary: Summary, at: Point, radius: number, label: (Point & { 'text-anchor': string }) | false) => Content} */
+function drawNode(node, summary, { x, y }, radius, label) {
+  const doing = activity(node, summary);
+  const hasRing = ['follows', 'waiting'].includes(node.condition) || (node.isVoting && node.condition !== 'diverged');
+  const classes = [colorOf(node.number), isFailing(node) && 'failing', doing === 'proposes' && 'proposing', !node.isValidator && 'follower'];
+  const circle = { cx: x, cy: y, r: node.isValidator ? radius : radius * 0.85 };
   return h(
     'g',
-    {
-      key: node.name,
-      class: `node ${colorOf(node.number)} ${isFailing(node) ? 'failing' : ''} ${doing === 'proposes' ? 'proposing' : ''}`,
-    },
-    h('circle', { class: 'disc', cx: x, cy: y, r: size }),
-    hasRing && h('circle', { class: 'ring', cx: x, cy: y, r: size }),
+    { key: node.name, class: `node ${classes.filter(Boolean).join(' ')}` },
+    h('circle', { class: 'disc', ...circle }),
+    hasRing && h('circle', { class: 'ring', ...circle }),
     h('text', { class: 'number', x, y: y + 4, 'text-anchor': 'middle' }, node.number),
-    doing !== null && [
-      h('text', { ...side, y: y - 3 }, shortened(node.name, 13)),
-      h('text', { ...side, y: y + 13, class: 'doing' }, doing),
-    ],
+    label && [h('text', label, shortened(node.name, 12)), h('text', { ...label, y: label.y + 16, class: 'doing' }, doing)],
   );
 }
 
@@ -120,7 +132,7 @@ function movement({ height, proposer, signers }, nodes, at) {
     const way = (a, b) => ({ '--from': `${a.x}px, ${a.y}px`, '--to': `${b.x}px, ${b.y}px` });
     const block = {
       key: `${height} to ${node.name}`,
-      class: `block ${colorOf(from)}`,
+      class: `block ${colorOf(nodes[from].number)}`,
       x: -3,
       y: -3,
       width: 6,
@@ -128,7 +140,7 @@ function movement({ height, proposer, signers }, nodes, at) {
       rx: 1.5,
       style: way(at[from], at[to]),
     };
-    const vote = { key: `${height} from ${node.name}`, class: `vote ${colorOf(to)}`, r: 2.6, style: way(at[to], at[from]) };
+    const vote = { key: `${height} from ${node.name}`, class: `vote ${colorOf(node.number)}`, r: 2.6, style: way(at[to], at[from]) };
     return [h('rect', block), hasVoted && h('circle', vote)];
   });
 }

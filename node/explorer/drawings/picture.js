@@ -42,7 +42,7 @@ export function drawPicture(picture, nodes, names) {
   const unit = unitOf(picture);
   const all = [...parts, ...missing.map((node) => ({ node, waiting: null }))].map((part) => {
     const node = nodes.find(({ address }) => address === part.node);
-    return { ...part, name: node?.name ?? names.of(part.node), number: node?.number, isValidator: true };
+    return { ...part, name: node?.name ?? names.of(part.node), number: node?.number };
   });
   all.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
   const label = all.map(({ name, waiting }) => `${waiting ?? 'an unknown number of'} waiting at ${name}`).join(', ');
@@ -52,7 +52,7 @@ export function drawPicture(picture, nodes, names) {
     const isNarrow = width < 480;
     const radius = isNarrow && isLarge ? 26 : all.length > 6 || isNarrow ? 34 : 50;
     const margin = { x: isNarrow ? radius + 12 : Math.max(radius + 96, width / 2 - 260), y: radius + (isNarrow || isLarge ? LABEL : 8) };
-    const at = places(/** @type {any} */ (all), width, height, margin);
+    const at = places(all.length, width, height, margin);
     /** Labels are outside of the ring, where no lines are. */
     const labelAt = (/** @type {Point} */ { x, y }) => {
       const aside = x - width / 2;

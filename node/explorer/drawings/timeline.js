@@ -9,13 +9,13 @@ const [HEIGHT, TOP] = [52, 16];
 
 /**
  * @param {number[]} heights of the snapshots
- * @param {Map<number, import('../views/moments.js').Moment>} moments what is known about them
+ * @param {Map<number, import('../views/snapshot-facts.js').SnapshotFacts>} facts what is known about them
  * @param {number} current the height that is shown
  */
-export function timeline(heights, moments, current) {
-  const most = roundUp(Math.max(...heights.map((height) => moments.get(height)?.waiting ?? 0), 8));
+export function timeline(heights, facts, current) {
+  const most = roundUp(Math.max(...heights.map((height) => facts.get(height)?.waiting ?? 0), 8));
   const timeOf = (/** @type {number | undefined} */ height) => {
-    const time = moments.get(height ?? 0)?.time;
+    const time = facts.get(height ?? 0)?.time;
     return time ? moment(time) : '';
   };
   const index = heights.indexOf(current);
@@ -31,7 +31,7 @@ export function timeline(heights, moments, current) {
       const step = (width - 16) / Math.max(heights.length - 1, 1);
       const wide = Math.min(Math.max(step - 3, 1.5), 14);
       const bars = heights.map((height, column) => {
-        const number = moments.get(height)?.waiting ?? undefined;
+        const number = facts.get(height)?.waiting ?? undefined;
         const size = Math.max(((HEIGHT - TOP) * (number ?? 0)) / most, 3);
         const middle = 8 + column * step;
         const bar = { x: middle - wide / 2, y: HEIGHT - size, width: wide, height: size, rx: Math.min(2.5, size / 2) };
@@ -52,7 +52,7 @@ export function timeline(heights, moments, current) {
       min: 0,
       max: heights.length - 1,
       value: index,
-      'aria-label': 'Moment',
+      'aria-label': 'Snapshot',
       'aria-valuetext': `block ${current}, ${timeOf(current)}`,
       oninput: go,
     }),

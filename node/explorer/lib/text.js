@@ -37,6 +37,12 @@ export const listed = (items, word = 'and') =>
 /** The first items, and how many more there are. @type {<T>(items: T[], length: number) => (T | string)[]} */
 export const firstOf = (items, length) => (items.length > length ? [...items.slice(0, length), `${count(items.length - length)} more`] : items);
 
+/** "a is", "a and b are", "7 nodes are". @type {(nodes: { name: string }[], one: string, several?: string) => string} */
+export function named(nodes, one, several = one) {
+  const who = nodes.length > 3 ? counted(nodes.length, 'node') : listed(nodes.map(({ name }) => name)).join('');
+  return `${who} ${nodes.length === 1 ? one : several}`;
+}
+
 /** @type {(bytes: number) => string} */
 export function size(bytes) {
   const units = ['bytes', 'KB', 'MB', 'GB', 'TB'];

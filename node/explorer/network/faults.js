@@ -1,5 +1,7 @@
 // The faults that `tintype testnet` has injected, as the nodes list them in `/v1/status`.
 
+import { firstOf } from '../lib/text.js';
+
 /**
  * @typedef {{ kind: 'partition', groups: string[][], one_way: boolean }} Partition
  * @typedef {{ kind: 'link', nodes: string[], delay_ms: number | null,
@@ -8,9 +10,10 @@
  */
 
 export const HEAL = 'tintype testnet heal';
+const NAMES_MAX = 6;
 
 /** The name becomes part of a command that people paste. @type {(name: any) => boolean} */
-const isName = (name) => typeof name === 'string' && /^[\w.-]+$/.test(name);
+export const isName = (name) => typeof name === 'string' && /^[\w.-]+$/.test(name);
 
 /** @type {(names: any) => boolean} */
 const areNames = (names) => Array.isArray(names) && names.every(isName);
@@ -47,7 +50,7 @@ export const isSlow = (faults, a, b) =>
 export function describeFault(fault) {
   if (fault.kind === 'diverged') return `diverged: ${fault.node} has a wrong balance`;
   if (fault.kind === 'link') return describeLink(fault);
-  const groups = fault.groups.map((group) => group.join(', '));
+  const groups = fault.groups.map((group) => firstOf(group, NAMES_MAX).join(', '));
   if (fault.one_way) return `one-way partition: messages from ${groups[0]} to all other nodes are lost`;
   if (groups.length === 1) groups.push('all other nodes');
   return `partition: ${groups.join(' | ')}`;

@@ -1,12 +1,14 @@
 // The first line of the first page: how the network is, and how many more failures it can bear.
 // That figure is the one that the nodes serve (`fault_tolerance`), or unknown.
 
-import { asSentence, counted, listed } from '../lib/text.js';
-import { HEAL, isCut } from './faults.js';
+import { asSentence, count, listed, named } from '../lib/text.js';
+import { HEAL } from './faults.js';
+import { FAILED, hasDiverged, hasSideWithQuorum } from './nodes.js';
 import { isQuorum } from './quorum.js';
+import { ascending, differsAt } from './roots.js';
 
 /** @typedef {import('./nodes.js').Condition} Condition */
-/** @typedef {{ text: string, isWrong?: boolean, isCommand?: boolean }} Part a part of the sentence; `isWrong` is shown in red */
+/** @typedef {{ text: string, isWrong?: boolean, isDetail?: boolean }} Part `isWrong` is shown in red, and `isDetail` below the first line */
 
 /** An idle chain pauses for a second or more between its blocks. */
 const PAUSE_MAX_MS = 12_000;
@@ -16,10 +18,11 @@ const STOP_MS = 1500;
 
 /** Why nodes do not vote: "node1 is down", "node1 and node2 are down". @type {Partial<Record<Condition, [string, string]>>} */
 const TROUBLES = {
-  diverged: ['has left the chain', 'have left the chain'],
+  diverged: ['has diverged', 'have diverged'],
   outdated: ['needs a newer binary', 'need a newer binary'],
   down: ['is down', 'are down'],
   absent: ['does not vote', 'do not vote'],
+  waiting: ['is cut off', 'are cut off'],
   lost: ['does not answer this page', 'do not answer this page'],
   joining: ['is catching up', 'are catching up'],
   behind: ['is behind', 'are behind'],
@@ -33,53 +36,54 @@ const NUMBERS = ['none', 'one', 'two', 'three', 'four', 'five', 'six', 'seven', 
 /** These will pass. @type {Condition[]} */
 const HARMLESS = ['joining', 'behind', 'starting'];
 
-/** Healing a partition does not make such a node vote. @type {Condition[]} */
-const FAILED = ['down', 'lost', 'diverged', 'outdated'];
-
-const FAULTS = { partition: 'a partition', link: 'slow links', diverged: 'a diverged node' };
+const FAULTS = { partition: 'a partition', link: 'slow links' };
 
 /** @type {(number: number) => string} */
 const inWords = (number) => NUMBERS[number] ?? `${number}`;
 
+/** @type {(parts: Part[]) => Part[]} */
+const asDetails = (parts) => parts.map((part) => ({ ...part, isDetail: true }));
+
 /** @type {(summary: Summary) => Part[]} */
 export function headline(summary) {
-  const { agreement, nodes } = summary;
-  const differing = agreement.rows.filter(({ cells }) => cells.findLast((cell) => cell !== 'none') === 'differs');
-  const names = differing.map(({ number }) => nodes[number].name);
-  const another = { text: ` ${listed(names).join('')} ${names.length === 1 ? 'has' : 'have'} another state.`, isWrong: true };
-  const chain = describePartitionStall(summary) ?? [...describeChain(summary), ...mentionFaults(summary)];
-  if (names.length > 0) return [...chain, another];
-  return chain[0].text === RUNNING ? [...chain, ...describeProblems(nodes), ...describeNotices(nodes)] : chain;
+  const { nodes } = summary;
+  const [first, ...rest] = describePartitionStall(summary) ?? [...describeChain(summary), ...asDetails(mentionFaults(summary))];
+  if (first.text === RUNNING) rest.push(...asDetails([...describeProblems(nodes), ...describeNotices(nodes)]));
+  const differing = nodes.filter(({ verdict }) => verdict.result === 'differs');
+  if (differing.length === 0) return [first, ...(first.isWrong ? asDetails(rest) : rest)];
+  const heights = ascending(differing.flatMap((node) => differsAt(node) ?? []));
+  const who = differing.every(hasDiverged) ? named(differing, 'has diverged', 'have diverged') : named(differing, 'differs', 'differ');
+  const text = `${who} at block ${count(heights[0])}${heights.length > 1 ? ' or later' : ''}. `;
+  return [{ text, isWrong: true }, first, ...asDetails(rest)];
 }
 
 /** Null unless a partition leaves no group with a quorum. @type {(summary: Summary) => Part[] | null} */
 function describePartitionStall({ faults, nodes, last, now }) {
   const partition = faults.find((fault) => fault.kind === 'partition');
   const validators = nodes.filter(({ isValidator }) => isValidator);
-  if (!partition || !last || now - last.arrived <= STOP_MS) return null;
+  if (!last || now - last.arrived <= STOP_MS) return null;
   const failed = validators.filter(({ condition }) => FAILED.includes(condition));
   const working = validators.filter((node) => !failed.includes(node));
-  const groups = working.map((a) => working.filter((b) => !isCut(faults, a.name, b.name) && !isCut(faults, b.name, a.name)));
-  if (!isQuorum(working, validators) || groups.some((group) => isQuorum(group, validators))) return null;
+  if (!isQuorum(working, validators) || hasSideWithQuorum(validators)) return null;
   return [
-    { text: `A ${partition.one_way ? 'one-way ' : ''}partition has stalled the chain. `, isWrong: true },
+    { text: `A ${partition?.one_way ? 'one-way ' : ''}partition has stalled the chain. `, isWrong: true },
     ...(failed.length > 0 ? [...describe(failed), { text: '. ' }] : []),
-    { text: 'No group has more than two thirds of the voting power. To resume, run ' },
-    { text: HEAL, isCommand: true },
+    { text: `No group has more than two thirds of the voting power.${partition ? ` To resume, run \`${HEAL}\`` : ''}` },
   ];
 }
 
 /** The legend of the network has the details. @type {(summary: Summary) => Part[]} */
 function mentionFaults({ faults }) {
-  const kinds = [...new Set(faults.map(({ kind }) => FAULTS[kind]))];
+  const kinds = [...new Set(faults.flatMap(({ kind }) => FAULTS[kind] ?? []))];
   return kinds.length > 0 ? [{ text: ` The testnet simulates ${listed(kinds).join('')}.` }] : [];
 }
 
-/** What needs an operator although blocks come. Absent and outdated nodes are named already. @type {(nodes: NetworkNode[]) => Part[]} */
+/** What needs an operator although blocks come. Absent, diverged and outdated nodes are named already. @type {(nodes: NetworkNode[]) => Part[]} */
 function describeProblems(nodes) {
-  const isNew = (/** @type {string} */ problem) => !/^validator .* is absent since |needs protocol/.test(problem);
-  const node = nodes.find(({ problems }) => problems.some(isNew));
-  return node ? [{ text: ` ${node.name} reports a problem: ${node.problems.find(isNew)}.`, isWrong: true }] : [];
+  const isNew = (/** @type {string} */ problem) => !problem.includes('needs protocol');
+  const problemOf = (/** @type {NetworkNode} */ node) => !node.divergedAt && [...node.problems, ...node.reports].find(isNew);
+  const node = nodes.find(problemOf);
+  return node ? [{ text: ` ${node.name} reports a problem: ${problemOf(node)}.`, isWrong: true }] : [];
 }
 
 /** What explains a slow chain although nothing is wrong. @type {(nodes: NetworkNode[]) => Part[]} */
@@ -115,7 +119,7 @@ function describeChain({ nodes, tolerance, validatorsNeeded, last, now, problems
   const idle = now - last.arrived;
   if (tolerance && tolerance.spare_power < 0) {
     const why = { text: `. ${shortage(validators.length - absent.length, validators.length, validatorsNeeded)}` };
-    return [...(idle > STOP_MS ? [{ text: 'The chain has stopped. ', isWrong: true }] : []), ...describe(absent), why];
+    return [{ text: idle > STOP_MS ? 'The chain is stalled. ' : 'The chain has no quorum. ', isWrong: true }, ...describe(absent), why];
   }
   // The votes of a chain that stands still are old, and say nothing about the next failure.
   if (idle > PAUSE_MAX_MS || (standsStill && !isRecent)) {
@@ -123,13 +127,18 @@ function describeChain({ nodes, tolerance, validatorsNeeded, last, now, problems
     const why = troubles.length > 0 ? [...troubles, { text: '.' }] : [{ text: asSentence(problems[0]) }];
     return [{ text: 'The chain is stalled. ', isWrong: true }, ...why];
   }
-  const others = describe(validators.filter((node) => !absent.includes(node)));
+  const others = describe(validators.filter((node) => !absent.includes(node) && node.condition !== 'diverged'));
   const also = others.length > 0 ? [{ text: ' ' }, ...others, { text: '.' }] : [];
   const running = [{ text: RUNNING }, ...also];
   if (!tolerance) return [...running, { text: ' How many validators may fail is unknown.' }];
+  // The figure still counts the vote of a validator that has just diverged.
+  if (validators.some((node) => node.isVoting && hasDiverged(node))) return running;
   // Where the powers differ, it can depend on who fails.
   const stops = validators.every(({ isVoting, power }) => !isVoting || power > tolerance.spare_power);
-  if (absent.length > 0) return [...running, { text: ' ' }, ...describe(absent), { text: more(tolerance.spare_validators, stops) }];
+  const missing = describe(absent.filter(({ condition }) => condition !== 'diverged'));
+  const outlook = more(tolerance.spare_validators, stops);
+  if (missing.length > 0) return [...running, { text: ' ' }, ...missing, { text: `, and ${outlook}` }];
+  if (absent.length > 0) return [...running, { text: ` ${asSentence(outlook)}` }];
   // The nodes need some blocks to miss a validator's votes.
   return [...running, { text: ` ${also.length > 0 ? 'By the last votes, it' : 'It'} ${spare(tolerance.spare_validators, stops, validators.length)}.` }];
 }
@@ -142,25 +151,23 @@ function shortage(voting, all, needed) {
 
 /** @type {(failures: number, anyStops: boolean) => string} */
 function more(failures, anyStops) {
-  if (failures > 0) return `, and ${inWords(failures)} more ${failures === 1 ? 'failure' : 'failures'} would not stop it.`;
-  return anyStops ? ', and any further failure would stop it.' : ', and one more failure could stop it.';
+  if (failures > 0) return `${inWords(failures)} more ${failures === 1 ? 'failure' : 'failures'} would not stall it.`;
+  return anyStops ? 'any further failure would stall it.' : 'one more failure could stall it.';
 }
 
 /** @type {(failures: number, anyStops: boolean, validators: number) => string} */
 function spare(failures, anyStops, validators) {
   if (failures > 0) return `would survive the failure of ${inWords(failures)} ${failures === 1 ? 'validator' : 'validators'}`;
   if (validators === 1) return 'depends on a single validator';
-  return anyStops ? `needs all ${validators} validators` : 'could stop if one validator fails';
+  return anyStops ? `needs all ${validators} validators` : 'could stall if one validator fails';
 }
 
 /** "node1 is down", "node1 and node2 are down". @type {(nodes: NetworkNode[]) => Part[]} */
 function describe(nodes) {
   const groups = Object.entries(TROUBLES).flatMap(([condition, [one, several]]) => {
-    const names = nodes.filter((node) => node.condition === condition).map(({ name }) => name);
-    if (names.length === 0) return [];
-    const shown = names.length > 3 ? [counted(names.length, 'validator')] : names;
-    const text = `${listed(shown).join('')} ${names.length === 1 ? one : several}`;
-    return [{ text, isWrong: !HARMLESS.includes(/** @type {Condition} */ (condition)) }];
+    const affected = nodes.filter((node) => node.condition === condition);
+    if (affected.length === 0) return [];
+    return [{ text: named(affected, one, several), isWrong: !HARMLESS.includes(/** @type {Condition} */ (condition)) }];
   });
   return listed(groups).map((part) => (typeof part === 'string' ? { text: part } : part));
 }

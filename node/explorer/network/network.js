@@ -5,7 +5,7 @@ import { isSent } from '../../clients/javascript/src/meaning.js';
 import { Blocks } from './blocks.js';
 import { Certificates } from './certificates.js';
 import { activeFaults } from './faults.js';
-import { describeNodes, findWitness, isLeftBehind } from './nodes.js';
+import { addSides, addVerdicts, describeNodes, findWitness, isLeftBehind } from './nodes.js';
 import { validatorsNeeded } from './quorum.js';
 import { Roots } from './roots.js';
 
@@ -226,7 +226,10 @@ export class Network {
       this.#readable = { since: now, blocks: this.blocks.newest(30), certificate: this.certificates.last };
     }
     const witness = findWitness(this.answering, speed.blocks);
+    const faults = activeFaults(this.answering.map(({ status }) => status));
     const nodes = describeNodes(this, witness?.status.absent_validators, speed.blocks, now);
+    addVerdicts(nodes, this.roots);
+    addSides(nodes, faults);
     return {
       now,
       /** `now` on the node's clock, to compare with times that nodes report. */
@@ -248,10 +251,11 @@ export class Network {
       certificate: this.#readable.certificate,
       movement: this.certificates.moving(now),
       problems: [...new Set(this.answering.flatMap(({ status }) => status.problems))],
-      faults: activeFaults(this.answering.map(({ status }) => status)),
+      faults,
       urls: this.urls,
       transactions: [...this.pending.filter(({ id }) => !this.#transactions.some((one) => one.id === id)), ...this.#transactions],
-      agreement: this.roots.compare(nodes),
+      snapshots: this.roots.snapshots,
+      columns: this.roots.columns(nodes),
       verified: this.verified,
       problem: this.problem,
       reset: this.reset,

@@ -3,27 +3,33 @@
 
 import { formatAddress } from '../../clients/javascript/src/identity.js';
 import { short } from '../lib/text.js';
+import { isQuorum } from './quorum.js';
+import { unknown } from './verdict.js';
 
 /**
- * - `votes`: a validator that is not absent. `follows`: another node that has the newest blocks
+ * - `votes`: a validator that is not absent. `follows`: a follower that has the newest blocks
  * - `joining`, `behind`: it fetches the state or blocks. `starting`: it is not ready
  * - `absent`: the validators miss its votes. `down`: also, it has stopped answering
  * - `lost`: it has stopped answering this page, which may be the fault of the way to it
- * - `diverged`: its state is not that of the chain, or it has another problem that an operator must look at
- * - `outdated`: its program lacks the rules of the chain's protocol
+ * - `diverged`: its state differs from the certified state
+ * - `waiting`: it votes, but no side of a partition has a quorum
+ * - `outdated`: its binary lacks the rules of the chain's protocol
  * - `running`: it answers, or a node is connected to it. Nothing more is known
  * - `unknown`: not even that
  * @typedef {'votes' | 'follows' | 'joining' | 'behind' | 'starting' | 'absent' | 'down' | 'lost' | 'diverged' | 'outdated' | 'running'
- *   | 'unknown'} Condition
+ *   | 'waiting' | 'unknown'} Condition
  */
 /**
  * `number` is its place in all lists, and decides its color. `since` is the time at which it
  * stopped answering. `isVoting` is null if that is unknown, and `absence` its entry among the
- * `absent_validators`. `isSeen` means that it has answered this page.
+ * `absent_validators`. `isSeen` means that it has answered this page, and `answers` that it still does.
+ * `problems` are its own, and `reports` are about others. `misses` has the addresses that it calls absent.
  * @typedef {{ number: number, name: string, address: string | null, public_key: string | null, url: string | null, power: number,
  *   isValidator: boolean, isVoting: boolean | null, absence: any, standsStill: boolean, condition: Condition, since: number | null,
  *   isSeen: boolean, barrier: Endpoint['barrier'], height: number, behind: number, waiting: number, peers: number, sync: any,
- *   remedy: { action: string, condition: string | null } | null,
+ *   remedy: { action: string, condition: string | null } | null, answers: boolean, isCurrent: boolean, isTestnet: boolean,
+ *   root: string | null, earliest: number, divergedAt?: number, verdict: import('./verdict.js').Verdict, verdictTime?: number,
+ *   side?: number, misses: string[], reports: string[],
  *   fetched: any, problems: string[], notices: string[], version: string | null, round: number | null, signer: string | null, refusal: string }} NetworkNode
  */
 /**
@@ -37,6 +43,11 @@ import { short } from '../lib/text.js';
 /** A node that was just added answers after this time. */
 const NEW_MS = 10_000;
 const LAG_MAX_MS = 3000;
+/** Every healthy node repeats these problems of a validator or of the chain. */
+const ECHO = /^validator .* (is absent since|has signed another state root) |^the chain is stalled/;
+
+/** Healing a partition does not make such a node vote. @type {Condition[]} */
+export const FAILED = ['down', 'lost', 'diverged', 'outdated'];
 
 /** Whether a node has seen no new block for some seconds. @type {(status: any) => boolean} */
 const isStanding = (status) => (status?.stands_still_seconds ?? null) !== null;
@@ -54,7 +65,7 @@ const isBehind = ({ behind }, blocksPerSecond) => behind > 3 + 2 * blocksPerSeco
  * @type {(answering: Endpoint[], blocksPerSecond: number) => Endpoint | undefined}
  */
 export function findWitness(answering, blocksPerSecond) {
-  const knowing = answering.filter((one) => one.status.fault_tolerance && !isBehind(one, blocksPerSecond));
+  const knowing = answering.filter((one) => one.status.fault_tolerance && !one.status.alarm && !isBehind(one, blocksPerSecond));
   return knowing.find(({ status }) => !isStanding(status)) ?? knowing[0];
 }
 
@@ -68,7 +79,8 @@ export function describeNodes(network, absent, blocksPerSecond, now) {
     const absence = absent?.find(({ address }) => address === validator?.address);
     const isVoting = validator && absent ? !absence : null;
     const trouble = endpoint && troubleOf(endpoint, isVoting, blocksPerSecond, now);
-    const answers = status && endpoint.failed === null;
+    const answers = Boolean(status) && endpoint?.failed === null;
+    const problems = answers ? status.problems : [];
     const rest = answers && !validator ? 'follows' : answers || endpoint?.isConnected ? 'running' : 'unknown';
     return {
       number,
@@ -80,26 +92,75 @@ export function describeNodes(network, absent, blocksPerSecond, now) {
       isValidator: validator !== undefined,
       isVoting,
       absence,
-      standsStill: Boolean(answers) && isStanding(status),
+      standsStill: answers && isStanding(status),
       condition: trouble ?? (absence ? 'absent' : isVoting ? 'votes' : rest),
       since: endpoint?.failed ?? null,
       isSeen: Boolean(status),
+      answers,
+      isCurrent: answers && !trouble && !status.spaces?.length,
+      isTestnet: Array.isArray(status?.faults),
+      root: status?.state_root ?? null,
+      earliest: status?.earliest_block ?? 0,
+      // A diverged node halts before it commits the block that it cannot reproduce.
+      divergedAt: answers && status.alarm ? Math.max(status.disputed ?? 0, status.height + 1) : undefined,
+      verdict: unknown('no_root'),
+      misses: status?.absent_validators?.map(({ address }) => address) ?? [],
       barrier: endpoint?.barrier ?? null,
       height: status?.height ?? 0,
       behind: endpoint?.behind ?? 0,
       waiting: status?.mempool ?? 0,
       peers: status?.peers ?? 0,
-      sync: status?.sync ?? null,
+      // Blocks do not help a diverged node to catch up.
+      sync: (answers && (!status.alarm || status.sync?.mode === 'snapshot') && status.sync) || null,
       fetched: status?.fetched ?? null,
-      problems: answers ? status.problems : [],
+      problems: problems.filter((problem) => !ECHO.test(problem)),
+      reports: problems.filter((problem) => ECHO.test(problem) && !problem.includes(' is absent since ')),
       notices: (answers && status.notices) || [],
-      remedy: (answers && status.remedies?.[0]) || null,
+      remedy: (answers && status.remedies?.find(({ kind }) => kind !== 'find_diverged' && (kind !== 'start_validators' || isStanding(status)))) || null,
       version: status?.version ?? null,
       round: status?.round ?? null,
       signer: status?.signer?.state ?? null,
       refusal: endpoint?.refusal ?? '',
     };
   });
+}
+
+/** @type {(nodes: NetworkNode[], roots: import('./roots.js').Roots) => void} */
+export function addVerdicts(nodes, roots) {
+  for (const [number, verdict] of roots.verdicts(nodes).entries()) {
+    const node = Object.assign(nodes[number], { verdict });
+    if (verdict.result !== 'unknown') node.verdictTime = roots.headers.get(verdict.height)?.time;
+    if (!hasDiverged(node)) continue;
+    if (node.condition !== 'down') node.condition = 'diverged';
+    for (const other of nodes) other.reports = other.reports.filter((report) => !report.startsWith(`validator ${node.name} `));
+  }
+}
+
+/** Without a certificate or a majority, it is unknown which node is wrong. @type {(node: NetworkNode) => boolean} */
+export const hasDiverged = ({ verdict, divergedAt }) => verdict.result === 'differs' && Boolean(verdict.expected_root || divergedAt);
+
+/**
+ * Finds each node's side of a partition: a testnet lists them, and elsewhere stalled validators call
+ * each other absent. Without a quorum on any side, no side's word on absence applies.
+ * @type {(nodes: NetworkNode[], faults: import('./faults.js').Fault[]) => void}
+ */
+export function addSides(nodes, faults) {
+  const validators = nodes.filter(({ isValidator }) => isValidator);
+  const live = validators.filter(({ standsStill, condition }) => standsStill && ['votes', 'absent'].includes(condition));
+  const areCut = (a, b) => a.misses.includes(b.address) && b.misses.includes(a.address);
+  const partition = faults.find((fault) => fault.kind === 'partition');
+  if (!partition && !live.some((a) => live.some((b) => areCut(a, b)))) return;
+  const groups = partition?.groups.slice(0, partition.one_way ? 1 : undefined);
+  for (const node of groups ? nodes : live) {
+    node.side = groups?.findIndex((group) => group.includes(node.name)) ?? live.findIndex((other) => !areCut(node, other));
+  }
+  if (!hasSideWithQuorum(validators)) for (const node of live) node.condition = 'waiting';
+}
+
+/** @type {(validators: NetworkNode[]) => boolean} */
+export function hasSideWithQuorum(validators) {
+  const working = validators.filter(({ condition }) => !FAILED.includes(condition));
+  return working.some((a) => isQuorum(working.filter((b) => a.side === b.side), validators));
 }
 
 /**

@@ -1,26 +1,133 @@
-// Asks the nodes for their state roots at snapshot heights, so that the pages can compare them.
+// Gathers the evidence for the verdicts: the state roots of the nodes that answer, the attestations
+// of the other validators, and the headers of those heights. It verifies all signatures.
 
+import { hash, struct, u64 } from '../../clients/javascript/src/codec.js';
+import { hasCryptography, signedBytes, Tag } from '../../clients/javascript/src/hash.js';
+import { request } from '../../clients/javascript/src/http.js';
+import { isValidSignature } from '../../clients/javascript/src/keys.js';
+import { LightClient, trustGenesis } from '../../clients/javascript/src/light.js';
 import { unless } from '../lib/errors.js';
 import { withToken } from './page-client.js';
+import { ascending, differsAt } from './roots.js';
 
 const ANSWER_MAX_MS = 3000;
+/** How many nodes are asked for one header, or for attestations. */
+const SOURCES_MAX = 3;
+/** Further headers wait for the next round. */
+const HEADERS_MAX = 40;
 
-/**
- * Asks each node for the newest root that is missing, and for the roots before it.
- * @type {(network: import('./network.js').Network, client: Client) => Promise<void>}
- */
-export async function readRoots({ roots, answering, earliest }, client) {
-  if (!roots.hasHistory) {
-    roots.addHeights((await readSnapshots(client, earliest)).heights);
-    roots.hasHistory = true;
+const attestation = struct({ chain: hash, height: u64, root: hash });
+
+export class RootReader {
+  /** @type {LightClient | null} */
+  #light = null;
+  #requests = 0;
+
+  /** @param {import('./roots.js').Roots} roots */
+  constructor(roots) {
+    this.roots = roots;
   }
-  for (let height = roots.uncertified; height; height = roots.uncertified) {
-    // The header of a block has the root that more than two thirds of the validators have signed.
-    const block = await client.get(`/v1/light/${height}`).catch(unless('pruned'));
-    if (block) roots.certify(height, block.header.state_root);
-    else roots.remove(height);
+
+  /**
+   * Reads one round, and returns the number of its requests.
+   * @type {(summary: Summary, client: Client) => Promise<number>}
+   */
+  async read({ nodes, chain, earliest, height }, client) {
+    const { roots } = this;
+    this.#requests = 0;
+    if (!roots.hasHistory) {
+      roots.addHeights((await readSnapshots(client, earliest)).heights);
+      roots.hasHistory = true;
+    }
+    if (!this.#light && hasCryptography()) {
+      const start = await trustGenesis(await client.get('/v1/genesis'));
+      if (start.header.chain !== chain?.id) return 0;
+      this.#light = new LightClient(start);
+      roots.certifiedFrom = (start.baseHeight ?? 0) + 1;
+    }
+    const sources = nodes.filter((node) => node.answers).sort((a, b) => Number(b.isCurrent) - Number(a.isCurrent));
+    // With one height for all current nodes, a round verifies only one new certificate.
+    const newest = Math.min(height, ...sources.filter((node) => node.isCurrent).map((node) => node.height));
+    const snapshots = roots.comparedSnapshots(nodes).reverse();
+    const disputed = ascending(nodes.flatMap((node) => differsAt(node) ?? [])).slice(0, 1);
+    const claimed = await Promise.all(nodes.map((node) => this.#readRoots(node, newest, [...disputed, ...snapshots])));
+    const attested = await this.#readAttestations(nodes, sources);
+    const heights = [newest, ...[...attested.values()].map((one) => one.height), ...claimed.flatMap((one) => [...one.keys()])];
+    const headers = await this.#readHeaders([...new Set(heights)], sources);
+    Object.assign(roots, { newest, headers, attested, claimed: new Map(nodes.map(({ url }, index) => [url, claimed[index]])) });
+    return this.#requests;
   }
-  await Promise.all(answering.map(({ url, status }) => readRootsOf(url, status.height, roots)));
+
+  /** @type {(node: NetworkNode, path: string, signal?: AbortSignal) => Promise<any>} */
+  #get({ url }, path, signal = AbortSignal.timeout(ANSWER_MAX_MS)) {
+    this.#requests++;
+    return request(withToken(`${url}`), path, undefined, signal);
+  }
+
+  /** @type {(node: NetworkNode, newest: number, older: number[]) => Promise<Map<number, string | null>>} */
+  async #readRoots(node, newest, older) {
+    const known = this.roots.claimed.get(node.url) ?? new Map();
+    if (!node.answers) return known;
+    const roots = new Map();
+    const disputed = differsAt(node) ?? Infinity;
+    const signal = AbortSignal.timeout(ANSWER_MAX_MS);
+    for (const height of new Set([disputed, Math.min(newest, node.height), ...older])) {
+      if (!node.root || height > (node.divergedAt ?? node.height)) continue;
+      let root = height === node.height ? node.root : known.get(height);
+      // A wrong root is read again, because a restart repairs the node.
+      if (root === undefined || (height >= disputed && height !== node.height)) {
+        root = await this.#get(node, `/v1/roots/${height}`, signal)
+          .then((answer) => answer.root, unless('pruned', 'not_found', 'not_followed'))
+          .catch(() => root);
+      }
+      if (root !== undefined) roots.set(height, root);
+    }
+    return roots;
+  }
+
+  /** @type {(nodes: NetworkNode[], sources: NetworkNode[]) => Promise<import('./roots.js').Roots['attested']>} */
+  async #readAttestations(nodes, sources) {
+    const hidden = nodes.filter((node) => node.isValidator && !node.answers).map((node) => node.public_key);
+    const attested = new Map();
+    if (!this.#light || hidden.length === 0) return attested;
+    const { chain } = this.#light.start.header;
+    const read = async (/** @type {NetworkNode} */ source) => {
+      const { attestations } = await this.#get(source, `/v1/attestations?height=${source.height}`);
+      // Each source costs at most one signature check for each validator.
+      const unchecked = new Set(hidden);
+      for (const { validator, height, root, signature } of attestations) {
+        if (!unchecked.delete(validator) || !Number.isInteger(height) || height <= attested.get(validator)?.height) continue;
+        const known = this.roots.attested.get(validator);
+        const signed = signedBytes(Tag.attestation, attestation.write({ chain, height, root }));
+        const isValid = (known?.height === height && known?.root === root) || (await isValidSignature(validator, signed, signature));
+        if (isValid) attested.set(validator, { height, root: hash.write(root) });
+      }
+    };
+    // Nodes of earlier releases lack the route.
+    for (const source of sources.slice(0, SOURCES_MAX)) await read(source).catch(() => {});
+    return attested;
+  }
+
+  /** @type {(heights: number[], sources: NetworkNode[]) => Promise<import('./roots.js').Roots['headers']>} */
+  async #readHeaders(heights, sources) {
+    const headers = new Map([...this.roots.headers].filter(([height]) => heights.includes(height)));
+    const missing = heights.filter((height) => height >= (this.roots.certifiedFrom ?? Infinity) && !headers.has(height));
+    const failed = new Set();
+    // The light client needs the fewest steps in ascending order.
+    for (const height of ascending(missing.slice(0, HEADERS_MAX))) {
+      const having = sources.filter((node) => !failed.has(node) && node.earliest <= height + 1 && height <= node.height);
+      for (const source of having.slice(0, SOURCES_MAX)) {
+        const fetchBlock = (/** @type {number} */ height, query = '') => this.#get(source, `/v1/light/${height}${query}`);
+        const header = await fetchBlock(height)
+          .then((block) => this.#light?.verify(block.header, block.certificate, fetchBlock))
+          .catch(({ code }) => void (code === 'unreachable' && failed.add(source)));
+        if (header?.height !== height) continue;
+        headers.set(height, header);
+        break;
+      }
+    }
+    return headers;
+  }
 }
 
 /**
@@ -33,20 +140,5 @@ export async function readSnapshots(client, earliest) {
   const pictures = (await client.get('/v1/pictures').catch(unless('not_found')))?.pictures;
   const taken = pictures ? [...pictures.earlier, pictures.newest] : [];
   const all = [...kept, ...taken.filter(({ height }) => height >= earliest)].map(({ height }) => height);
-  return { heights: [...new Set(all)].sort((a, b) => a - b), kept };
-}
-
-/** @type {(url: string, latest: number, roots: import('./roots.js').Roots) => Promise<void>} */
-async function readRootsOf(url, latest, roots) {
-  for (let height = roots.unasked(url, latest); height; height = roots.unasked(url, latest)) {
-    // A redirect would take the token along.
-    const headers = withToken(url).headers();
-    /** @type {RequestInit} */
-    const options = { headers, redirect: 'error', signal: AbortSignal.timeout(ANSWER_MAX_MS) };
-    const response = await fetch(`${url}/v1/roots/${height}`, options);
-    // With a token, it will tell.
-    if (response.status === 401) return;
-    // A node that started from a snapshot has no older roots.
-    roots.add(url, height, response.ok ? (await response.json()).root : null);
-  }
+  return { heights: ascending(all), kept };
 }

@@ -1,66 +1,72 @@
-// The state roots of the nodes at snapshot heights. All must be the one that the block has.
+// The state roots that `root-reader.js` has gathered, and the verdicts that follow from them.
 
-/**
- * @typedef {'same' | 'differs' | 'none'} Agreement `none` if the node has no root of this height
- * @typedef {{ heights: number[], rows: { number: number, cells: Agreement[] }[] }} Comparison the heights ascend
- */
+import { verdicts } from './verdict.js';
 
-const HEIGHTS = 30;
+const SNAPSHOTS_MAX = 30;
+/** Each cell costs a request, so more nodes are compared at fewer snapshots. */
+const CELLS_MAX = 240;
+const DISPUTED_MAX = 8;
 
 export class Roots {
-  /**
-   * The root that the block has, and the roots of the nodes by their URLs.
-   * @type {Map<number, { certified?: string, roots: Map<string, string | null> }>}
-   */
-  #heights = new Map();
-
-  /** Whether the heights before the start are known. */
+  /** @type {number[]} */
+  snapshots = [];
+  /** Whether the snapshots before the start are known. */
   hasHistory = false;
+  /** The newest height at which the nodes were compared. */
+  newest = 0;
+  /** Unset without cryptography. @type {number | undefined} */
+  certifiedFrom;
+  /** Verified headers by height. @type {Map<number, { state_root: string, time: number }>} */
+  headers = new Map();
+  /** By URL and height. Null if the node has no such root. @type {Map<string | null, Map<number, string | null>>} */
+  claimed = new Map();
+  /** Verified attestations by public key. @type {Map<string | null, { height: number, root: string }>} */
+  attested = new Map();
 
   /** @type {(heights: number[]) => void} */
   addHeights(heights) {
-    for (const height of heights) if (!this.#heights.has(height)) this.#heights.set(height, { roots: new Map() });
-    const kept = [...this.#heights].sort(([a], [b]) => a - b).slice(-HEIGHTS);
-    this.#heights = new Map(kept);
+    this.snapshots = ascending([...this.snapshots, ...heights]).slice(-SNAPSHOTS_MAX);
   }
 
-  /** @type {(height: number, root: string) => void} */
-  certify(height, root) {
-    const entry = this.#heights.get(height);
-    if (entry) entry.certified = root;
+  /** @type {(nodes: NetworkNode[]) => number[]} */
+  comparedSnapshots(nodes) {
+    return this.snapshots.slice(-Math.ceil(CELLS_MAX / nodes.length));
   }
 
-  /** Forgets a height whose block is pruned. @param {number} height */
-  remove(height) {
-    this.#heights.delete(height);
-  }
-
-  /** Null if the node does not have one. @type {(url: string, height: number, root: string | null) => void} */
-  add(url, height, root) {
-    this.#heights.get(height)?.roots.set(url, root);
-  }
-
-  /** The newest height at which the block's root is unknown. */
-  get uncertified() {
-    return [...this.#heights].findLast(([, { certified }]) => !certified)?.[0];
-  }
-
-  /** The newest height at which a node was not asked for its root. @type {(url: string, latest: number) => number | undefined} */
-  unasked(url, latest) {
-    return [...this.#heights].findLast(([height, { roots }]) => height <= latest && !roots.has(url))?.[0];
-  }
-
-  /** Compares the nodes that this page can ask. @type {(nodes: { number: number, url: string | null, isSeen: boolean }[]) => Comparison} */
-  compare(nodes) {
-    const all = [...this.#heights];
-    const rows = nodes.flatMap(({ number, url, isSeen }) => {
-      if (url === null || !isSeen) return [];
-      const cells = all.map(([, { certified, roots }]) => {
-        const root = roots.get(url);
-        return !root || !certified ? 'none' : root === certified ? 'same' : 'differs';
+  /**
+   * The verdicts by all heights, or by `only` one. What a node said before it stopped answering
+   * applies to that height, but says nothing about the node now.
+   * @type {(nodes: NetworkNode[], only?: number) => import('./verdict.js').Verdict[]}
+   */
+  verdicts(nodes, only) {
+    const isNow = only === undefined;
+    const isWanted = (/** @type {number | undefined} */ height) => isNow || height === only;
+    const claims = nodes.map(({ url, public_key, answers, divergedAt, absence }) => {
+      const attested = !answers && this.attested.get(public_key);
+      const roots = answers || !isNow ? [...(this.claimed.get(url) ?? [])] : [];
+      if (attested) roots.push([attested.height, attested.root]);
+      return /** @type {import('./verdict.js').Claims} */ ({
+        roots: Object.fromEntries(roots.filter(([height, root]) => root && isWanted(height))),
+        source: answers ? 'api' : 'attestation',
+        diverged_at: isWanted(divergedAt) ? divergedAt : undefined,
+        is_witness: answers,
+        is_absent: isNow && Boolean(absence),
       });
-      return [{ number, cells: /** @type {Agreement[]} */ (cells) }];
     });
-    return { heights: all.map(([height]) => height), rows };
+    const certified = Object.fromEntries([...this.headers].map(([height, header]) => [height, header.state_root]));
+    return verdicts({ certified, certified_from: this.certifiedFrom, nodes: claims });
+  }
+
+  /** The result of each node at the snapshots, the disputed heights and the newest height. @param {NetworkNode[]} nodes */
+  columns(nodes) {
+    const disputed = ascending(nodes.flatMap((node) => differsAt(node) ?? [])).slice(0, DISPUTED_MAX);
+    const heights = ascending([...this.comparedSnapshots(nodes), ...disputed, this.newest]).filter((height) => height > 0);
+    return heights.map((height) => ({ height, results: this.verdicts(nodes, height).map(({ result }) => result) }));
   }
 }
+
+/** @type {(node: NetworkNode) => number | undefined} */
+export const differsAt = ({ verdict }) => (verdict.result === 'differs' ? verdict.height : undefined);
+
+/** @type {(heights: number[]) => number[]} */
+export const ascending = (heights) => [...new Set(heights)].sort((a, b) => a - b);

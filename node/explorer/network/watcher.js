@@ -9,7 +9,7 @@ import { BlockReader } from './block-reader.js';
 import { Network } from './network.js';
 import { PageClient, withToken } from './page-client.js';
 import { Repeater } from './repeater.js';
-import { readRoots } from './root-reader.js';
+import { RootReader } from './root-reader.js';
 import { onTokens, tokenOf } from './tokens.js';
 
 const STATUS_MS = 400;
@@ -21,7 +21,9 @@ const NODES_MS = 1000;
 /** An idle chain pauses for a second between its blocks. */
 const PAUSE_MS = 1500;
 const PENDING = 12;
-const ROOTS_MS = 500;
+const ROOTS_MS = 1000;
+/** Limits the requests for statuses, and those for roots, to 25 a second however many nodes there are. */
+const REQUEST_MS = 40;
 /** The summary is published at most this often, and at least once a second, because it has times in it. */
 const PUBLISH_MIN_MS = 150;
 const PUBLISH_MAX_MS = 1000;
@@ -30,6 +32,7 @@ export class Watcher {
   #network = new Network();
   #client = new PageClient([]);
   #repeater = new Repeater();
+  #roots = new RootReader(this.#network.roots);
   #blocks;
   #publish;
   #published = 0;
@@ -42,7 +45,7 @@ export class Watcher {
     this.#blocks = new BlockReader(this.#network, this.#client, this.#repeater, () => this.#changed());
     this.#addNodes([{ name: '', url: HOME, public_key: null, address: null, isConnected: null }]);
     this.#repeater.repeat(NODES_MS, () => this.#readNodes());
-    this.#repeater.repeat(ROOTS_MS, () => readRoots(this.#network, this.#client));
+    this.#repeater.repeat(PUBLISH_MIN_MS, () => this.#readRoots());
     this.#repeater.repeat(PUBLISH_MAX_MS, async () => this.#changed());
     this.#blocks.follow();
     onTokens(() => this.#repeater.wake());
@@ -84,6 +87,15 @@ export class Watcher {
     await this.#readPending();
   }
 
+  async #readRoots() {
+    const { roots, chain } = this.#network;
+    if (!chain) return;
+    if (this.#roots.roots !== roots) this.#roots = new RootReader(roots);
+    const requests = await this.#roots.read(this.summary, this.#client).catch(() => 0);
+    this.#changed();
+    await this.#repeater.pause(Math.max(ROOTS_MS, REQUEST_MS * requests));
+  }
+
   /** Reads what waits, if no block comes that could contain it. */
   async #readPending() {
     const { endpoints, blocks } = this.#network;
@@ -122,6 +134,8 @@ export class Watcher {
       this.#changed();
     }
     if (this.#network.find(url)?.barrier) await this.#repeater.pause(BARRED_MS);
+    const extraMs = REQUEST_MS * this.#network.endpoints.length - STATUS_MS;
+    if (extraMs > 0 && url !== HOME) await this.#repeater.pause(extraMs);
     return this.#network.find(url) !== undefined;
   }
 }

@@ -1,6 +1,7 @@
 // What the page says about the network, from the facts that the watcher reports.
 
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { chart } from '../drawings/chart.js';
 import { activity } from '../drawings/network-graph.js';
@@ -12,6 +13,7 @@ import { headline } from '../network/headline.js';
 import { Network } from '../network/network.js';
 import { validatorsNeeded } from '../network/quorum.js';
 import { Samples } from '../network/samples.js';
+import { verdicts } from '../network/verdict.js';
 import { nodes } from '../views/nodes.js';
 import { now } from '../views/now.js';
 
@@ -91,6 +93,18 @@ const nodesPage = (network, outages = { outages: [] }) =>
 /** @type {(network: Network, name: string, at: number) => void} */
 const kill = (network, name, at) => network.failed(urlOf(name), START + at);
 
+/** The certified root is `r`. @type {(network: Network, height: number, claims: Record<string, string>) => void} */
+function claim({ roots }, height, claims) {
+  roots.headers.set(height, { state_root: 'r', time: START - 5000 });
+  for (const [name, root] of Object.entries(claims)) roots.claimed.set(urlOf(name), new Map([[height, root]]));
+}
+
+/** @type {(network: Network) => Content[]} */
+const firstPage = (network) => now.show({ network: network.summary(START), names: new Names(), samples: new Samples() });
+
+/** @type {(network: Network) => string} */
+const firstLine = (network) => textOf(firstPage(network)[0].children[0]);
+
 test('the first line says how many more failures the network can bear', () => {
   assert.equal(sentence(testnet(4), 100), 'The chain is running. It would survive the failure of one validator.');
   assert.equal(sentence(testnet(7), 100), 'The chain is running. It would survive the failure of two validators.');
@@ -105,18 +119,18 @@ test('one node after the other fails, until the chain stops', () => {
   assert.equal(sentence(network, 300), `The chain is running. node2 does not answer this page. ${BY_VOTES}`);
   network.add([listed('node2', false)]);
   says(network, 'node0', figure(4, 2));
-  assert.equal(sentence(network, 300), 'The chain is running. node2 is down, and any further failure would stop it.');
+  assert.equal(sentence(network, 300), 'The chain is running. node2 is down, and any further failure would stall it.');
   kill(network, 'node0', 400);
   const standing = { ready: false, stands_still_seconds: 3 };
   for (const name of ['node1', 'node3']) says(network, name, { ...standing, ...figure(4, 2) });
   assert.equal(sentence(network, 4000), 'The chain is stalled. node2 is down and node0 does not answer this page.');
   says(network, 'node1', { ...standing, ...figure(4, 0, 2) });
   const why = 'node2 is down and node0 does not answer this page. Only 2 of 4 validators can vote, and a block needs 3.';
-  assert.equal(sentence(network, 11_000), `The chain has stopped. ${why}`);
+  assert.equal(sentence(network, 11_000), `The chain is stalled. ${why}`);
   says(network, 'node0', figure(4, 2));
   says(network, 'node2', { ...UNKNOWN, sync: { mode: 'blocks' } });
   network.committed(blockOf(11), START + 12_000);
-  assert.equal(sentence(network, 12_000), 'The chain is running. node2 is catching up, and any further failure would stop it.');
+  assert.equal(sentence(network, 12_000), 'The chain is running. node2 is catching up, and any further failure would stall it.');
   for (const name of ['node0', 'node1', 'node2', 'node3']) kill(network, name, 13_000);
   assert.equal(sentence(network, 13_100), 'No node answers.');
   assert.equal(network.summary(START).tolerance, undefined, 'the last word of a dead node does not count');
@@ -126,11 +140,11 @@ test('a validator with much voting power can stop the chain alone', () => {
   const network = testnet(6);
   network.validators[0].power = 5;
   says(network, 'node0', { fault_tolerance: { spare_power: 3, spare_validators: 0 } });
-  assert.equal(sentence(network, 100), 'The chain is running. It could stop if one validator fails.');
+  assert.equal(sentence(network, 100), 'The chain is running. It could stall if one validator fails.');
   says(network, 'node0', { ...figure(6, 1), fault_tolerance: { spare_power: 2, spare_validators: 0 } });
-  assert.equal(sentence(network, 100), 'The chain is running. node1 does not vote, and one more failure could stop it.');
+  assert.equal(sentence(network, 100), 'The chain is running. node1 does not vote, and one more failure could stall it.');
   says(network, 'node0', { ...figure(6, 0), fault_tolerance: { spare_power: -2, spare_validators: 0 } });
-  assert.equal(sentence(network, 2000), 'The chain has stopped. node0 does not vote. The others do not have enough voting power.');
+  assert.equal(sentence(network, 2000), 'The chain is stalled. node0 does not vote. The others do not have enough voting power.');
 });
 
 test('a page that knows only its own node says at once who is absent', () => {
@@ -138,7 +152,7 @@ test('a page that knows only its own node says at once who is absent', () => {
   network.endpoints.splice(1);
   assert.equal(sentence(network, 100), FINE);
   says(network, 'node0', figure(4, 3));
-  assert.equal(sentence(network, 100), 'The chain is running. node3 does not vote, and any further failure would stop it.');
+  assert.equal(sentence(network, 100), 'The chain is running. node3 does not vote, and any further failure would stall it.');
   const shown = nodesPage(network);
   assert.match(shown, /power of 4, 1 is absent, and 0 more may fail. node0 knows this from the votes/);
   assert.match(shown, /node3absent 4 minabsent since block 3.*tintype remote add node3 URL/);
@@ -174,10 +188,10 @@ test('a node that is cut off, or does not know, leaves the word to another', () 
   says(network, 'node1', figure(4, 0));
   for (const status of [UNKNOWN, { ...figure(4, 1, 2, 3), stands_still_seconds: 20 }]) {
     says(network, 'node0', status);
-    assert.equal(sentence(network, 100), 'The chain is running. node0 does not vote, and any further failure would stop it.');
+    assert.equal(sentence(network, 100), 'The chain is running. node0 does not vote, and any further failure would stall it.');
   }
   says(network, 'node0', { height: 1 });
-  assert.equal(sentence(network, 100), 'The chain is running. node0 is behind, and any further failure would stop it.');
+  assert.equal(sentence(network, 100), 'The chain is running. node0 is behind, and any further failure would stall it.');
 });
 
 test('nodes that this browser may not ask are not down, and the page says what helps', async () => {
@@ -191,10 +205,8 @@ test('nodes that this browser may not ask are not down, and the page says what h
   assert.equal(sentence(network, 100), FINE);
   assert.deepEqual(conditions(network, 100), ['votes', 'votes', 'votes', 'votes']);
   assert.deepEqual(network.urls, [urlOf('node0')]);
-  network.roots.addHeights([10]);
-  network.roots.certify(10, 'r');
-  network.roots.add(urlOf('node0'), 10, 'r');
-  assert.match(nodesPage(network), /equal, but 3 nodes could not be asked/);
+  claim(network, 10, { node0: 'r' });
+  assert.match(nodesPage(network), /The state of node1, node2 and node3 is unknown. node0 agrees with the certified state/);
   assert.match(nodesPage(network), /node1 at .* allow_origins.*node2 at .* uses HTTP.*node3 at .* does not answer this browser/);
 });
 
@@ -206,7 +218,7 @@ test('a page that is opened after a node died names it at once', () => {
   says(network, 'node0', figure(4, 3));
   kill(network, 'node3', 0);
   network.committed(blockOf(10), START);
-  assert.equal(sentence(network, 1), 'The chain is running. node3 is down, and any further failure would stop it.');
+  assert.equal(sentence(network, 1), 'The chain is running. node3 is down, and any further failure would stall it.');
 });
 
 test('an added validator has the name that the chain gives it, and a removed remote goes', () => {
@@ -333,14 +345,69 @@ test('the charts say what is true now, and not what the last sample says', async
 test('a state root that is not that of the block is found', () => {
   const network = testnet(4);
   network.roots.addHeights([20, 40]);
-  network.roots.certify(20, 'r');
-  for (const name of ['node0', 'node1', 'node3']) network.roots.add(urlOf(name), 20, name === 'node3' ? 'x' : 'r');
-  const { heights, rows } = network.summary(START).agreement;
-  assert.deepEqual(heights, [20, 40]);
-  assert.deepEqual(
-    rows.map(({ cells }) => cells[0]),
-    ['same', 'same', 'none', 'differs'],
-  );
+  claim(network, 20, { node0: 'r', node1: 'r', node3: 'x' });
+  assert.deepEqual(network.summary(START).columns, [
+    { height: 20, results: ['agrees', 'agrees', 'unknown', 'differs'] },
+    { height: 40, results: ['unknown', 'unknown', 'unknown', 'unknown'] },
+  ]);
+  assert.match(nodesPage(network), /node3×differs at 20 · its API, 5 s oldnode2unknown · no state root yetnode0agrees at 20/);
+});
+
+test('the verdicts are those of the command line', () => {
+  const { vectors } = JSON.parse(readFileSync(new URL('../../../docs/vectors/verdicts.json', import.meta.url), 'utf8'));
+  assert.ok(vectors.length > 0);
+  for (const vector of vectors) assert.deepEqual(verdicts(vector), vector.result, vector.name);
+});
+
+test('a diverged validator or follower is named, and the nodes that report it look healthy', () => {
+  for (const name of ['node2', 'node4']) {
+    const network = testnet(4);
+    network.add([listed('node4')]);
+    const problems = [`validator ${name} has signed another state root at height 9`, `validator ${name} is absent since height 9`];
+    says(network, 'node0', { problems, disputed: 9, remedies: [{ kind: 'find_diverged', action: 'Leave this node running' }] });
+    says(network, name, { height: 8, alarm: 'diverged', disputed: 9, sync: { mode: 'blocks', height: 10, peers: 3, bytes_per_second: 0 } });
+    assert.equal(firstLine(network), `${name} has diverged at block 9. The chain is running.`);
+    assert.doesNotMatch(textOf(firstPage(network)) + nodesPage(network), /catching up|has signed|absent since|Leave this|All nodes agree/);
+    says(network, name, {});
+    assert.match(sentence(network, 0), /node0 reports a problem: validator node\d has signed/, 'no verdict explains the report');
+  }
+});
+
+test('a node that stops answering is unknown, unless its attestation speaks for it', () => {
+  const network = testnet(4);
+  claim(network, 10, { node0: 'r', node1: 'r', node2: 'r', node3: 'r' });
+  assert.match(nodesPage(network), /All nodes agree with the certified state/);
+  kill(network, 'node3', 0);
+  assert.match(nodesPage(network), /The state of node3 is unknown/);
+  network.roots.attested.set('k3', { height: 10, root: 'r' });
+  assert.match(nodesPage(network), /node3agrees at 10 · its attestation/);
+  says(network, 'node0', figure(4, 3));
+  assert.match(nodesPage(network), /node3unknown · it has stopped voting/);
+});
+
+test('both halves of a split are alive, also outside a testnet', () => {
+  for (const faults of [undefined, [partition('node0,node2')]]) {
+    const network = testnet(4);
+    for (const index of [0, 1, 2, 3]) {
+      says(network, `node${index}`, { faults, stands_still_seconds: 20, ...figure(4, (index + 1) % 4, (index + 3) % 4) });
+    }
+    assert.deepEqual(conditions(network, 20_000), ['waiting', 'waiting', 'waiting', 'waiting']);
+    assert.match(sentence(network, 20_000), /^A partition has stalled the chain/);
+    assert.equal(sentence(network, 20_000).includes('testnet heal'), Boolean(faults));
+  }
+});
+
+test("a node's problem is below the first line, and has no raw backticks", () => {
+  const network = testnet(4);
+  says(network, 'node1', { problems: ['a block is damaged: run `tintype doctor`'] });
+  assert.equal(firstLine(network), FINE);
+  for (const page of [textOf(firstPage(network)), nodesPage(network)]) assert.match(page, /run tintype doctor\./);
+});
+
+test('among 50 nodes, the first page names the odd one first', () => {
+  const network = testnet(50);
+  says(network, 'node37', { alarm: 'diverged' });
+  assert.match(textOf(firstPage(network)), /node37 differs. The state of 49 nodes is unknown. node37×differs at 11 · its alarm.*all 50 nodes/);
 });
 
 test('a node that lacks the rules of the chain needs a newer binary', () => {
@@ -348,7 +415,7 @@ test('a node that lacks the rules of the chain needs a newer binary', () => {
   const problems = ['the chain was upgraded: block 11 needs protocol version 7'];
   network.answered(urlOf('node2'), statusOf('node2', { ready: false, problems }), START);
   says(network, 'node0', figure(4, 2));
-  assert.equal(sentence(network, 100), 'The chain is running. node2 needs a newer binary, and any further failure would stop it.');
+  assert.equal(sentence(network, 100), 'The chain is running. node2 needs a newer binary, and any further failure would stall it.');
 });
 
 test('the first line has a problem that does not stop the chain', () => {
@@ -375,7 +442,7 @@ const partition = (/** @type {string} */ groups, one_way = false) => ({ kind: 'p
 const slow = (/** @type {string[]} */ nodes, delay_ms, rate_bits_per_second) => ({ kind: 'link', nodes, delay_ms, rate_bits_per_second });
 
 test('the first line blames a partition only if healing it would resume the chain', () => {
-  const advice = 'No group has more than two thirds of the voting power. To resume, run tintype testnet heal';
+  const advice = 'No group has more than two thirds of the voting power. To resume, run `tintype testnet heal`';
   const network = testnet(4);
   says(network, 'node0', { faults: [partition('node0,node1')], ...figure(4, 2, 3) });
   assert.equal(sentence(network, 20_000), `A partition has stalled the chain. ${advice}`);
@@ -411,6 +478,5 @@ test('a diverged node lists its own fault, and unknown or malformed faults are i
   says(network, 'node1', { faults: [{ kind: 'diverged', node: 'node1; echo' }] });
   assert.equal(sentence(network, 100), FINE);
   says(network, 'node2', { faults: [{ kind: 'diverged', node: 'node2' }] });
-  const page = now.show(/** @type {any} */ ({ network: network.summary(START), names: new Names(), samples: new Samples() }));
-  assert.match(textOf(page), /simulates a diverged node.*To end this fault, run tintype testnet restart node2/);
+  assert.match(textOf(firstPage(network)), /node2 has a wrong balanceTo end this fault, run tintype testnet restart node2/);
 });

@@ -290,10 +290,40 @@ test('without cryptography, the page works and says that nothing is verified', a
     await shows(page, 'not verified');
   }
   await shows(page, 'not verified', '#trust');
+  await page.goto(`${testnet.url}/#/nodes`);
+  await shows(page, 'All nodes agree with each other, without a certificate.');
   await page.locator('#trust a').click();
   await shows(page, /ssh -L.*http:.*#chain=ID/s);
   await openAnew(page, `chain=${testnet.chain}/verification`);
   await shows(page, new RegExp(`ssh -L.*http:.*#chain=${testnet.chain}`, 's'));
+});
+
+test('agreement needs a valid certificate, and a valid attestation from a hidden validator', async (t) => {
+  await newestPicture(true);
+  const page = await open(t, null, { isAlone: true });
+  let isForged = true;
+  await alterAnswers(page, (answer, { pathname }) => {
+    if (pathname === '/v1/network') answer.nodes = [];
+    if (isForged) answer.certificate?.signatures.splice(1);
+    const attestation = answer.attestations?.find(({ validator }) => validator === JSON.parse(testnet.genesis).validators[3].public_key);
+    if (attestation) attestation.root = 'ab'.repeat(32);
+  });
+  await openAnew(page, `chain=${testnet.chain}`);
+  await shows(page, 'node0unknown · no valid certificate', '.agreement');
+  isForged = false;
+  await shows(page, /✓ verified here.*node3unknown · no answer or attestation.*node2agrees at \d+ · its attestation/, '.agreement');
+});
+
+test('a diverged node has a red cell that leads to the wrong entry, until it is restarted', async (t) => {
+  const page = await open(t, '');
+  await testnet.run('testnet', 'diverge', 'node2');
+  await shows(page, /^node2 has diverged at block \d+\. The chain is running\.$/, 'h1');
+  await page.locator('.cell.differs').dispatchEvent('click');
+  await shows(page, /Compared with node\d.*alicebalance.*tintype testnet restart node2/);
+  await page.goBack();
+  await testnet.run('testnet', 'restart', 'node2');
+  await shows(page, /All nodes agree.*node2agrees at \d+ · its API/, '.agreement');
+  assert.equal(await page.locator('.cell.differs').count(), 0);
 });
 
 test('the page draws slow and cut links, and explains the stall until the partition is healed', async (t) => {
@@ -302,7 +332,7 @@ test('the page draws slow and cut links, and explains the stall until the partit
   const links = (/** @type {string} */ kind) => page.locator(`.network-graph .link.${kind}`).count();
   await testnet.run('testnet', 'link', 'node3', '--delay', '50ms', '--rate', '5mbit');
   await shows(page, 'slow links of node3: delay 50 ms, uplink 5 Mbit/s', '.faults');
-  await shows(page, /The chain is running.*The testnet simulates slow links/, 'h1');
+  await shows(page, /The chain is running.*The testnet simulates slow links/, '.title');
   assert.equal(await links('slow'), 3);
 
   await testnet.run('testnet', 'partition', 'node3', '--one-way');
@@ -313,12 +343,13 @@ test('the page draws slow and cut links, and explains the stall until the partit
   await testnet.run('testnet', 'partition', 'node0');
   await testnet.run('tx', 'transfer', 'carol', 'dave', '76', '--node', testnet.nodes[1].http);
   await shows(page, 'carol sent 76 to dave', '.live');
-  await shows(page, /The chain is running.*simulates.* a partition/, 'h1');
+  await shows(page, /The chain is running.*simulates.* a partition/, '.title');
 
   await testnet.run('testnet', 'partition', 'node0,node1', 'node2,node3');
   await shows(page, 'partition: node0, node1 | node2, node3', '.faults');
-  await shows(page, /A partition has stalled the chain.*tintype testnet heal/, 'h1');
+  await shows(page, /A partition has stalled the chain.*tintype testnet heal/, '.title');
   assert.deepEqual([await links('cut'), await links('slow')], [4, 1]);
+  assert.equal(await page.locator('.network-graph .side').count(), 2);
   assert.doesNotMatch(await page.locator('main').innerText(), /restore/i);
 
   await testnet.run('testnet', 'heal');
@@ -362,21 +393,22 @@ test('a node that joined faster than one can see is shown with its chunks', asyn
 });
 
 test('a node with another state is seen at once, and what differs', async (t) => {
-  const page = await open(t, '', { isAlone: true });
+  const page = await open(t, null, { isAlone: true });
   const wrong = testnet.nodes[3].http;
-  let height = 0;
+  const height = await newestPicture(true);
+  // The status of the node has the true root of its newest block.
+  await testnet.run('tx', 'transfer', 'carol', 'dave', '1', '--node', wrong);
   // The node answers with its state of the block before.
   await page.route(`${wrong}/v1/**`, async (route) => {
     const url = new URL(route.request().url());
     const [, path, at] = /^\/v1\/(roots|states)\/(\d+)/.exec(url.pathname) ?? [];
     if (!path) return route.continue();
-    height ||= Number(at);
     if (Number(at) !== height) return route.continue();
     await route.fulfill({ response: await route.fetch({ url: url.href.replace(`/${at}`, `/${height - 1}`) }) });
   });
-  await alice.send({ kind: 'take_snapshot' });
-  await page.getByRole('link', { name: /node3 differs at block/ }).click();
-  await shows(page, /node3 has another state at block/, 'h1');
+  await openAnew(page, '');
+  await page.getByRole('link', { name: 'See the entries that differ' }).click();
+  await shows(page, `The state of node3 at block ${height}`, 'h1');
   await shows(page, 'pictures');
 });
 
@@ -391,21 +423,21 @@ test('the page shows which nodes failed, and outlives its own', async (t) => {
   await shows(page, `Block ${height}`, 'h1');
   await shows(page, 'alice sent 5 to bob');
   await page.goBack();
-  await shows(page, 'node0 is down, and any further failure would stop it.', 'h1');
+  await shows(page, 'node0 is down, and any further failure would stall it.', 'h1');
   // This page can ask only node2, as on a single host without remotes.
   const single = await open(t, null, { isAlone: true });
   await single.route('**/v1/network', (route) => route.fulfill({ json: { nodes: [] } }));
   await single.goto(testnet.nodes[2].http);
-  await shows(single, 'node0 does not vote, and any further failure would stop it.', 'h1');
+  await shows(single, 'node0 does not vote, and any further failure would stall it.', 'h1');
   await single.getByRole('link', { name: 'Nodes' }).click();
   await shows(single, /node0.*so far/, '[aria-label=Outages]');
   await single.goto('about:blank');
   await testnet.run('testnet', 'kill', 'node1');
-  await shows(page, /The chain (is stalled|has stopped)\. .*node1/, 'h1');
+  await shows(page, /The chain is stalled\. .*node1/, '.title');
   const { id } = await testnet.run('tx', 'transfer', 'alice', 'bob', '77', '--no-wait');
   await page.locator('.live tr').filter({ hasText: 'alice wants to send 77 to bob' }).filter({ hasText: 'waiting' }).waitFor();
   await page.goto(`${testnet.url}/#/account/${bob}`);
-  await shows(page, /The chain (is stalled|has stopped)/, '.alarm');
+  await shows(page, /The chain is stalled/, '.alarm');
   await shows(page, /Waiting for a block.*alice wants to send 77 to bob/s);
   await page.goto(`${testnet.url}/#/transaction/${id}`);
   await shows(page, 'alice wants to send 77 to bob', 'h1');

@@ -106,8 +106,8 @@ test('a snapshot without a picture is on all pages', async (t) => {
     if (pathname === '/v1/snapshots') answer.snapshots.push({ height, entries: 300_000, bytes: 48e6, new_bytes: 48e6 });
   });
   await openAnew(page, '');
-  await page.getByRole('link', { name: `node3 at block ${height}`, exact: true }).waitFor({ state: 'attached' });
-  await shows(page, 'All state roots are equal');
+  await page.getByRole('link', { name: `node3 at block ${height}: agrees`, exact: true }).waitFor({ state: 'attached' });
+  await shows(page, 'All nodes agree with the certified state');
   await openAnew(page, '/snapshots');
   await page.locator('.timeline').getByRole('link', { name: new RegExp(`^block ${height} ·`), includeHidden: true }).waitFor({ state: 'attached' });
   await openAnew(page, `/snapshot/${height}`);

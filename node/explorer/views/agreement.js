@@ -1,36 +1,76 @@
-// The card that compares the states of the nodes. It names each state that differs, because nobody can read a color aloud.
+// The card with each node's verdict, and a cell for each height at which the nodes were compared.
 
-import { agreementGrid, areEqual, differences } from '../drawings/agreement.js';
 import { h } from '../lib/element.js';
 import { link } from '../lib/routes.js';
-import { count, counted } from '../lib/text.js';
-import { card, empty } from './parts.js';
+import { count, counted, duration, named } from '../lib/text.js';
+import { card, proof } from './parts.js';
 
-const LINKS_MAX = 6;
+const RESULTS = ['differs', 'unknown', 'agrees'];
+const REASONS = {
+  no_root: 'no state root yet',
+  no_certificate: 'no valid certificate',
+  nothing_to_compare: 'nothing to compare with',
+  absent: 'it has stopped voting',
+};
 
-/** @type {(network: Summary) => Content} */
-export function agreement(network) {
-  const wrong = differences(network);
-  const links = wrong
-    .slice(0, LINKS_MAX)
-    .map(({ node, height }) =>
-      h(
-        'a',
-        { key: `${node.name} ${height}`, href: link('difference', height, node.name), class: 'bad whole' },
-        `${node.name} differs at block ${count(height)} →`,
-      ),
-    );
-  const more = wrong.length - links.length;
-  const unasked = network.nodes.length - network.agreement.rows.length;
-  const extent = unasked > 0 ? `, but ${counted(unasked, 'node')} could not be asked` : ': no node has another state';
+/** @type {(context: Context, rowsMax?: number) => Content} */
+export function agreement({ network, chain }, rowsMax = Infinity) {
+  const { nodes, columns } = network;
+  const groups = RESULTS.map((result) => nodes.filter(({ verdict }) => verdict.result === result));
+  const agreeing = groups[2];
+  const isCertified = agreeing.every(({ verdict }) => 'height' in verdict && verdict.compared_with === 'certificate');
+  const ends = [...new Set([columns[0], columns.at(-1)])].map((column) => column && h('span', null, `block ${count(column.height)}`));
   return card(
     'agreement',
     'Agreement on the state',
-    'every node at every snapshot height',
-    network.agreement.heights.length > 0
-      ? agreementGrid(network)
-      : empty('Nodes compare their states at snapshot heights. The first snapshot does not exist yet.'),
-    areEqual(network) && h('p', { class: 'caption' }, `All state roots are equal${extent}.`),
-    links.length > 0 && h('p', { class: 'pager' }, links, more > 0 && h('span', null, `and ${count(more)} more`)),
+    chain && agreeing.length > 0 && ['certificates: ', proof(isCertified && chain.id === network.chain?.id, chain)],
+    h('p', null, summary(groups, isCertified)),
+    h(
+      'div',
+      { class: 'verdicts' },
+      groups.flat().slice(0, rowsMax).map((node) => row(node, network)),
+      h('p', { class: 'soft ends' }, ends),
+    ),
+    nodes.length > rowsMax && h('p', { class: 'caption' }, h('a', { href: link('nodes') }, `all ${nodes.length} nodes →`)),
+  );
+}
+
+/** @type {(groups: NetworkNode[][], isCertified: boolean) => Content} */
+function summary([differing, unknown, agreeing], isCertified) {
+  const who = differing.length + unknown.length === 0 ? 'All nodes agree' : named(agreeing, 'agrees', 'agree');
+  return [
+    differing.length > 0 && h('span', { class: 'bad' }, named(differing, 'differs. ', 'differ. ')),
+    unknown.length > 0 && `The state of ${named(unknown, 'is unknown. ')}`,
+    agreeing.length > 0 && `${who} with ${isCertified ? 'the certified state' : 'each other, without a certificate'}.`,
+  ];
+}
+
+/** @type {(node: NetworkNode, network: Summary) => Content} */
+function row(node, network) {
+  const cells = network.columns.map(({ height, results }) => {
+    const result = results[node.number];
+    const page = network.snapshots.includes(height) ? 'snapshot' : 'block';
+    const href = result === 'differs' ? link('difference', height, node.name) : link(page, height);
+    const title = `${node.name} at block ${count(height)}: ${result}`;
+    return h('a', { key: height, class: `cell ${result}`, href, title, tabindex: -1 }, result === 'differs' && '×');
+  });
+  return h('div', { key: node.name }, h('bdi', null, node.name), h('span', { class: 'cells' }, cells), describe(node, network));
+}
+
+/** @type {(node: NetworkNode, network: Summary) => Content} */
+function describe({ name, verdict, verdictTime, answers, isValidator }, network) {
+  if (verdict.result === 'unknown') {
+    const isSilent = verdict.reason === 'no_root' && !answers;
+    return h('span', { class: 'soft' }, 'unknown · ', isSilent ? ['no answer', isValidator && ' or attestation'] : REASONS[verdict.reason]);
+  }
+  const { result, height, evidence, compared_with } = verdict;
+  const text = `${result} at ${count(height)}`;
+  const source = compared_with === 'alarm' ? 'alarm' : evidence.replace('api', 'API');
+  const age = verdictTime ? duration(Math.max(network.nodeNow - verdictTime, 1000)) : counted(Math.max(network.height - height, 0), 'block');
+  return h(
+    'span',
+    null,
+    result === 'differs' ? h('a', { class: 'bad', href: link('difference', height, name) }, text) : text,
+    h('span', { class: 'soft' }, ` · its ${source}, ${age} old`),
   );
 }

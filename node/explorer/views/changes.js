@@ -3,14 +3,19 @@
 import { h } from '../lib/element.js';
 import { differences } from '../lib/differences.js';
 import { reservedContent, reservedTitle } from '../lib/reserved.js';
-import { link, text } from '../lib/routes.js';
+import { text } from '../lib/routes.js';
 import { account, record, space, value } from '../lib/sentences.js';
 import { count } from '../lib/text.js';
 import { toText } from '../../clients/javascript/src/hex.js';
-import { card, columns, command, empty, heading, proof } from './parts.js';
+import { request } from '../../clients/javascript/src/http.js';
+import { isName } from '../network/faults.js';
+import { withToken } from '../network/page-client.js';
+import { block, card, columns, command, empty, heading, proof } from './parts.js';
 
 /** The first differences. More are searched on demand. */
 const SHOWN = 200;
+/** How many nodes are asked for the certified state. */
+const SOURCES_MAX = 3;
 
 /** @typedef {{ found: import('../lib/differences.js').Difference[], hasMore: boolean }} Found */
 
@@ -47,28 +52,41 @@ export const changes = {
 
 /** @type {View} */
 export const difference = {
-  async load({ route, network, local }) {
+  // The page may open before it knows the nodes.
+  isLive: (data) => !data,
+
+  async load({ route, network, chain, local }) {
     const [height, name] = [Number(text(route.names[0])), text(route.names[1])];
-    const wrong = network.nodes.find((node) => node.name === name);
-    const agreeing = network.agreement.rows.filter(({ cells }) => cells[network.agreement.heights.indexOf(height)] === 'same');
-    const [right] = agreeing.map(({ number }) => network.nodes[number]).filter(({ since }) => since === null);
-    if (!wrong?.url || !right?.url)
-      throw { code: 'not_found', message: 'this page does not know two nodes to compare', help: 'go back to the first page' };
-    return { right: right.name, ...(await find({ node: right.url, height }, { node: wrong.url, height }, local)) };
+    const answering = network.nodes.filter(({ answers }) => answers);
+    const wrong = answering.find((node) => node.name === name);
+    if (!wrong) throw { message: `this page cannot ask ${name}`, help: 'run `tintype diff` on a host that can' };
+    const others = answering.filter((node) => node !== wrong && node.height >= height).slice(0, SOURCES_MAX);
+    let failure;
+    // The others keep a disputed state only for a validator. A follower still has its own state before that.
+    for (const right of [...others, wrong]) {
+      const state = { node: `${right.url}`, height: right === wrong ? height - 1 : height };
+      try {
+        const { root } = await request(withToken(state.node), `/v1/roots/${state.height}`);
+        if (root !== (await chain.header(state.height)).state_root) continue;
+        return { height, right, wrong, ...(await find(state, { node: `${wrong.url}`, height }, local)) };
+      } catch (error) {
+        failure ??= error;
+      }
+    }
+    throw failure ?? { code: 'not_found', message: 'no node has the certified state' };
   },
 
-  show(context, { right, ...found }) {
-    const { route, chain } = context;
-    const [height, name] = [Number(text(route.names[0])), text(route.names[1])];
+  show(context, { height, right, wrong, ...found }) {
+    const { name, isTestnet, verdict } = context.network.nodes.find((node) => node.name === wrong.name) ?? wrong;
+    const source =
+      right === wrong
+        ? ['No other node has that state any more. These are all entries that changed since block ', block(height - 1)]
+        : [`Compared with ${right.name}, which agrees with block `, block(height)];
+    const restart = isTestnet && isName(name) ? ['run ', command(`tintype testnet restart ${name}`)] : 'restart it.';
     return [
-      heading(`${name} has another state at block ${count(height)}`, [
-        `Compared with ${right}, which agrees with `,
-        h('a', { href: link('block', height) }, 'the block'),
-        ' · ',
-        proof(false, chain),
-      ]),
-      table(context, found, ['Entry', right, name]),
-      h('p', { class: 'caption' }, 'To repair it: ', command(`tintype testnet resync ${name}`)),
+      heading(`The state of ${name} at block ${count(height)}`, [source, ' · ', proof(false, context.chain)]),
+      table(context, found, ['Entry', right === wrong ? `Block ${count(height - 1)}` : right.name, name]),
+      verdict.result === 'differs' && h('p', { class: 'caption' }, `To repair ${name}, `, restart),
     ];
   },
 };

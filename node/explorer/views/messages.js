@@ -3,7 +3,7 @@
 import { h } from '../lib/element.js';
 import { link } from '../lib/routes.js';
 import { asSentence, count } from '../lib/text.js';
-import { command, firstKept, hash, heading, proof } from './parts.js';
+import { command, firstKept, hash, heading, proof, withCommands } from './parts.js';
 
 /** @type {() => Content} */
 export const notFound = () => heading('There is no such page', h('a', { href: link('') }, 'Go to the first page'));
@@ -29,7 +29,7 @@ export function failure({ code, message, help, details }, context) {
   const title = isProven ? 'Not found' : (TITLES[code] ?? 'This did not work');
   return heading(
     h('span', { class: code === 'verification_failed' ? 'bad' : null }, title),
-    `${asSentence(`${message}`)} ${asSentence(`${help ?? ''}`)}`,
+    withCommands(`${asSentence(`${message}`)} ${asSentence(`${help ?? ''}`)}`),
     (code === 'pruned' || (code === 'not_found' && !isProven)) && firstKept(context),
     code === 'not_found' && chain && proof(isProven, chain),
   );

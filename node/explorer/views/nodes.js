@@ -10,7 +10,7 @@ import { HOME } from '../network/access.js';
 import { agreement } from './agreement.js';
 import { members } from './members.js';
 import { outages } from './outages.js';
-import { card, columns, command, heading } from './parts.js';
+import { card, columns, command, heading, withCommands } from './parts.js';
 import { tokenForm } from './token.js';
 
 /** @type {View} */
@@ -26,17 +26,19 @@ export const nodes = {
     const { network } = context;
     const { nodes: all, validatorsNeeded } = network;
     const validators = all.filter(({ isValidator }) => isValidator);
+    const reporter = all.find(({ reports }) => reports.length > 0);
     return [
       heading(
         counted(all.length, 'node'),
         `${validatorsNeeded} of ${counted(validators.length, 'validator')} must vote for each block.`,
         describeTolerance(network),
+        reporter && [reporter.name, ' reports: ', withRemedy(reporter.reports, reporter)],
       ),
       card('list', 'Nodes', null, table(network)),
+      agreement(context),
       unseen(all),
       outages.show(context, past),
       connected && members.show(context, connected),
-      agreement(network),
     ];
   },
 };
@@ -81,8 +83,16 @@ function unseen(nodes) {
 }
 
 /** @type {(node: NetworkNode) => Content} */
-const votes = ({ isVoting, absence }) =>
-  absence ? h('span', { class: 'bad' }, `absent since block ${count(absence.absent_since_height)}`) : isVoting ? 'yes' : 'unknown';
+function votes({ condition, isVoting, absence }) {
+  if (condition === 'waiting') return 'in its group';
+  return absence ? h('span', { class: 'bad' }, `absent since block ${count(absence.absent_since_height)}`) : isVoting ? 'yes' : 'unknown';
+}
+
+/** @type {(problems: string[], node: NetworkNode) => Content} */
+function withRemedy(problems, { remedy }) {
+  const condition = remedy?.condition ? `, only if ${remedy.condition}` : '';
+  return withCommands([...problems, remedy ? `Remedy: ${remedy.action}${condition}` : ''].map(asSentence).join(' '));
+}
 
 const TITLES = [
   { text: 'Node' },
@@ -93,14 +103,8 @@ const TITLES = [
 
 /** @type {(network: Summary) => Content} */
 function table(network) {
-  // Each node has a problem for each absent validator, which has a row of its own.
-  const repeats = (/** @type {string} */ problem) =>
-    network.nodes.some(({ name, absence }) => absence && problem.startsWith(`validator ${name} is absent`));
   const rows = network.nodes.map((node) => {
-    const { name, address, isValidator, power, height, waiting, peers, version, signer } = node;
-    const problems = node.problems.filter((problem) => !repeats(problem));
-    const condition = node.remedy?.condition ? `, only if ${node.remedy.condition}` : '';
-    const remedy = node.remedy ? [`Remedy: ${node.remedy.action}${condition}`] : [];
+    const { name, address, isValidator, power, height, waiting, peers, version, signer, problems } = node;
     const isKnown = height > 0;
     return {
       key: name,
@@ -117,7 +121,7 @@ function table(network) {
         isKnown && count(peers),
         version,
       ],
-      problem: problems.length > 0 && [...problems, ...remedy].map(asSentence).join(' '),
+      problem: problems.length > 0 && withRemedy(problems, node),
     };
   });
   return columns('Nodes', TITLES, rows);

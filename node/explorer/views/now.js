@@ -13,9 +13,10 @@ import { count, counted, duration, listed, rough, size } from '../lib/text.js';
 import { isLoopback } from '../network/access.js';
 import { describeFault, HEAL } from '../network/faults.js';
 import { headline } from '../network/headline.js';
+import { differsAt } from '../network/roots.js';
 import { agreement } from './agreement.js';
 import { blockTable } from './blocks.js';
-import { accounts, card, command, empty, heading, transactions } from './parts.js';
+import { accounts, card, command, empty, heading, transactions, withCommands } from './parts.js';
 
 /** A chain that pauses for longer may have stopped. */
 const PAUSE_MAX_MS = 3000;
@@ -25,6 +26,9 @@ const TRANSACTIONS = 12;
 /** The blocks take as much room as the transactions leave. */
 const [BLOCKS_MIN, BLOCKS_MAX] = [3, 6];
 const COMMANDS_MAX = 3;
+const VERDICTS_MAX = 8;
+const JOINING_MAX = 4;
+const SIGNERS_MAX = 5;
 /** The space in which `tintype demo` writes. */
 const DEMO = 'demo';
 /** A node that runs for longer has samples of the whole hour. */
@@ -36,14 +40,7 @@ export const now = {
     const { network } = context;
     const hasRoom = network.transactions.length < TRANSACTIONS_FEW;
     return [
-      heading(
-        h(
-          'span',
-          { role: 'status' },
-          headline(network).map(({ text, isWrong, isCommand }) => (isCommand ? command(text) : h('span', { class: isWrong ? 'bad' : null }, text))),
-        ),
-        figures(network),
-      ),
+      title(network),
       card('graph', 'Network', composition(network), networkGraph(network), faultLegend(network), lastBlock(context)),
       card(
         'waiting',
@@ -52,11 +49,25 @@ export const now = {
         flow(network),
         isQuiet(network) && (network.tolerance?.spare_power ?? 0) >= 0 && invitation,
       ),
-      h('div', { class: 'column wide' }, agreement(network), liveTransactions(context), hasRoom && latestBlocks(context)),
+      h('div', { class: 'column wide' }, agreement(context, VERDICTS_MAX), liveTransactions(context), hasRoom && latestBlocks(context)),
       h('div', { class: 'column narrow' }, joining(network), charts(context), !hasRoom && latestBlocks(context)),
     ];
   },
 };
+
+/** @type {(network: Summary) => Content} */
+function title(network) {
+  const parts = headline(network);
+  const show = ({ text, isWrong = false }) => h('span', { class: isWrong ? 'bad' : null }, withCommands(text));
+  const details = parts.filter(({ isDetail }) => isDetail).map(show);
+  const odd = network.nodes.find((node) => node.answers && differsAt(node));
+  if (odd) details.push(h('span', null, ' ', h('a', { href: link('difference', differsAt(odd) ?? 0, odd.name) }, 'See the entries that differ →')));
+  return heading(
+    h('span', { role: 'status' }, parts.filter(({ isDetail }) => !isDetail).map(show)),
+    details.length > 0 && h('span', { class: 'details', role: 'status' }, details),
+    figures(network),
+  );
+}
 
 /** @type {(network: Summary) => Content} */
 function figures({ last, now, speed, chain, nodes }) {
@@ -92,7 +103,7 @@ function composition({ nodes }) {
   const unseen = nodes.filter(({ isSeen }) => !isSeen).length;
   return [
     counted(validators, 'validator'),
-    others > 0 && `, ${counted(others, 'other node')}`,
+    others > 0 && `, ${counted(others, 'follower')}`,
     ' · ',
     h('a', { href: link('nodes') }, unseen > 0 ? `${unseen} cannot be asked from here →` : 'outages →'),
   ];
@@ -134,7 +145,7 @@ function lastBlock({ network, names }) {
     h('a', { href: link('block', height) }, `block ${count(height)}`),
     delay,
     '. Its certificate has the votes of ',
-    listed(accounts(signers, names)),
+    signers.length > SIGNERS_MAX ? counted(signers.length, 'validator') : listed(accounts(signers, names)),
     '.',
   );
 }
@@ -159,10 +170,10 @@ function latestBlocks({ network, names }) {
 
 /** Nodes that fetch the state or blocks, or have fetched the state in the last minute. @type {(network: Summary) => Content} */
 function joining({ nodes }) {
-  return nodes.map(({ name, sync, fetched }) => {
+  const shown = nodes.filter(({ sync, fetched }) => sync || fetched).slice(0, JOINING_MAX);
+  return shown.map(({ name, sync, fetched }) => {
     if (sync?.mode === 'snapshot') return fetching(name, 'is joining', speedOf(sync), sync, nodes);
     if (fetched) return fetching(name, 'has joined', size(fetched.bytes_total), fetched, nodes);
-    if (!sync) return null;
     const blocks = `Fetches the blocks up to ${count(sync.height)} · from ${counted(sync.peers, 'node')}`;
     return card('joining', `${name} is catching up`, speedOf(sync), h('p', { class: 'caption' }, blocks));
   });

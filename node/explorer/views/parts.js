@@ -37,6 +37,9 @@ export const block = (height) => h('a', { href: link('block', height) }, count(h
 /** @type {(text: string) => Content} */
 export const command = (text) => h('code', { class: 'command' }, text);
 
+/** A node's message has commands between backticks. @type {(text: string) => Content} */
+export const withCommands = (text) => text.split(/`([^`]+)`/).map((part, index) => (index % 2 ? command(part) : part));
+
 /** What the page says if there is nothing. @type {(...content: Content[]) => Content} */
 export const empty = (...content) => h('p', { class: 'empty' }, content);
 

@@ -11,14 +11,14 @@ import { atHeight, link, text } from '../lib/routes.js';
 import { firstSupply, moneyAt } from '../lib/supply.js';
 import { count, counted, listed, size } from '../lib/text.js';
 import { readSnapshots } from '../network/root-reader.js';
-import { momentsAt } from './moments.js';
+import { snapshotFacts } from './snapshot-facts.js';
 import { accounts, block, card, command, empty, facts, heading, proof, time, transactions } from './parts.js';
 
 /** Waiting transactions that are shown with their contents. More are shown on demand. */
 const [SHOWN, MORE] = [30, 100];
 /** The space of the demos, which can be drawn. */
 const DEMO = 'demo';
-const HELP = 'choose another moment under “Snapshots”';
+const HELP = 'choose another height under “Snapshots”';
 
 /** @type {View} */
 export const snapshot = {
@@ -52,7 +52,7 @@ export const snapshot = {
         picture ? summary(picture, context) : 'There is no picture of what was waiting then.',
         [time(taken), picture && [' · ', proof(picture.verified, chain)]],
       ),
-      card('timeline-card', 'Moments', 'the higher, the more was waiting', timeline(heights, momentsAt(chain, heights, redraw), height)),
+      card('timeline-card', 'Pictures', 'the higher, the more was waiting', timeline(heights, snapshotFacts(chain, heights, redraw), height)),
       picture &&
         card(
           'two-thirds',
@@ -118,11 +118,11 @@ function details(height, kept, heights) {
             h('a', { href: atHeight(link('state'), height) }, 'Look into the state'),
             before !== undefined && [' · ', h('a', { href: link('changes', before, height) }, `what changed since ${count(before)}`)],
           ),
-          h('p', { class: 'soft' }, 'Save this moment, and begin a new network from it:'),
+          h('p', { class: 'soft' }, 'Export this snapshot, and restore a new chain from it:'),
           h('p', null, command(`tintype snapshot export ${height} state.tintype`)),
           h('p', null, command('tintype restore state.tintype --dir new')),
         ]
-      : h('p', { class: 'soft' }, 'No node has the state of this moment: old ones are deleted, and a busy node leaves some out. What was waiting is kept.'),
+      : h('p', { class: 'soft' }, 'No node has this snapshot: old ones are deleted, and a busy node leaves some out. Its picture is kept.'),
   );
 }
 

@@ -1,17 +1,17 @@
-// All snapshots: moments of the whole system that the nodes have kept or agreed on.
+// All snapshots and pictures that the nodes have kept or agreed on.
 
 import { timeline } from '../drawings/timeline.js';
 import { h } from '../lib/element.js';
 import { link } from '../lib/routes.js';
 import { count, counted, size } from '../lib/text.js';
 import { readSnapshots } from '../network/root-reader.js';
-import { momentsAt } from './moments.js';
+import { snapshotFacts } from './snapshot-facts.js';
 import { card, columns, command, heading, time } from './parts.js';
 
 const SHOWN = 20;
 const EXPLANATIONS = [
   'At regular heights, every node saves the whole state. New nodes start from it.',
-  'At the same heights, all nodes report which accepted transactions are in no block yet. Together this is a picture of the whole system at one moment.',
+  'At the same heights, all nodes report which accepted transactions are in no block yet. Together this is a picture of the whole network.',
   'Nodes keep the files of the newest snapshots only. The pictures of the last 128 remain, unless their blocks are pruned.',
 ];
 
@@ -28,15 +28,15 @@ export const snapshots = {
         command('tintype snapshot take'),
       ]);
     }
-    const moments = momentsAt(chain, heights, redraw);
+    const facts = snapshotFacts(chain, heights, redraw);
     const newestFirst = [...heights].reverse().slice(0, local.all ? undefined : SHOWN);
     const all = () => {
       local.all = true;
       redraw();
     };
     return [
-      heading('Snapshots', `${counted(heights.length, 'moment')} of the whole system. Open one to see what was waiting then.`),
-      card('list', 'What was waiting', 'choose a moment', timeline(heights, moments, heights[heights.length - 1])),
+      heading('Snapshots', `${counted(heights.length, 'snapshot height')}. Open one to see its picture of what was waiting.`),
+      card('list', 'What was waiting', 'choose a picture', timeline(heights, facts, heights[heights.length - 1])),
       h(
         'div',
         { class: 'column two-thirds' },
@@ -44,7 +44,7 @@ export const snapshots = {
           'list',
           'Snapshots',
           'newest first',
-          table(newestFirst, kept, moments),
+          table(newestFirst, kept, facts),
           newestFirst.length < heights.length && h('button', { onclick: all }, 'Show all'),
         ),
       ),
@@ -68,12 +68,12 @@ const TITLES = [
   ...['Waiting', 'Entries', 'Size', 'New data', 'What changed'].map((text) => ({ text, isNumber: true })),
 ];
 
-/** @type {(heights: number[], kept: any[], moments: Map<number, import('./moments.js').Moment>) => Content} */
-function table(heights, kept, moments) {
+/** @type {(heights: number[], kept: any[], facts: Map<number, import('./snapshot-facts.js').SnapshotFacts>) => Content} */
+function table(heights, kept, facts) {
   const find = (height) => kept.find((one) => one.height === height);
   const rows = heights.map((height, index) => {
     const [snapshot, before] = [find(height), heights[index + 1]];
-    const { time: taken, waiting = null } = moments.get(height) ?? {};
+    const { time: taken, waiting = null } = facts.get(height) ?? {};
     return {
       key: height,
       cells: [

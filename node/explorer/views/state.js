@@ -68,7 +68,7 @@ export const state = {
 const earlier = (heights, current) =>
   card(
     'list',
-    'At an earlier moment',
+    'At an earlier snapshot',
     h('a', { href: link('snapshots') }, 'all snapshots →'),
     h(
       'p',

@@ -60,7 +60,7 @@ export const verification = {
         h(
           'p',
           null,
-          'The first page shows what nodes say about themselves and what they send as it happens. Of this, only the votes for some blocks are checked.',
+          'The first page shows what nodes say about themselves and what they send as it happens. Of this, only certificates and attestations are checked. A state root from a node’s API is that node’s claim.',
         ),
         h(
           'p',

@@ -19,6 +19,7 @@ export const Tag = {
   validators: '18',
   transactionIds: '19',
   vote: '21',
+  attestation: '23',
 };
 
 /** Whether the page may use cryptography. Browsers allow it only over HTTPS and from localhost. */

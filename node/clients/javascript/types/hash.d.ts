@@ -14,6 +14,7 @@ export declare const Tag: {
     validators: string;
     transactionIds: string;
     vote: string;
+    attestation: string;
 };
 /** Whether the page may use cryptography. Browsers allow it only over HTTPS and from localhost. */
 export declare const hasCryptography: () => boolean;

@@ -5,7 +5,7 @@ import { allWaiting } from '../lib/picture.js';
 
 /**
  * `time` is null if no node knows it any more, and `waiting` if no picture was taken. Both are missing until they are known.
- * @typedef {{ time?: number | null, waiting?: number | null }} Moment
+ * @typedef {{ time?: number | null, waiting?: number | null }} SnapshotFacts
  */
 
 /** The ids of waiting transactions can be many. After this many, older heights are read later. */
@@ -13,37 +13,37 @@ const IDS_MAX = 20_000;
 const PAUSE_MS = 2000;
 const AT_ONCE = 4;
 
-/** What is known by chain and height. @type {Map<string, Map<number, Moment>>} */
+/** What is known by chain and height. @type {Map<string, Map<number, SnapshotFacts>>} */
 const known = new Map();
 let mayReadAt = 0;
 
 /**
  * What is known so far. Calls `redraw` when there is more.
- * @type {(chain: Chain, heights: number[], redraw: () => void) => Map<number, Moment>}
+ * @type {(chain: Chain, heights: number[], redraw: () => void) => Map<number, SnapshotFacts>}
  */
-export function momentsAt(chain, heights, redraw) {
-  const moments = known.get(chain.id) ?? new Map();
-  known.set(chain.id, moments);
-  for (const height of heights) if (!moments.has(height)) moments.set(height, {});
-  if (Date.now() < mayReadAt || heights.every((height) => moments.get(height).waiting !== undefined)) return moments;
+export function snapshotFacts(chain, heights, redraw) {
+  const facts = known.get(chain.id) ?? new Map();
+  known.set(chain.id, facts);
+  for (const height of heights) if (!facts.has(height)) facts.set(height, {});
+  if (Date.now() < mayReadAt || heights.every((height) => facts.get(height).waiting !== undefined)) return facts;
   mayReadAt = Infinity;
-  read(chain.client, heights, moments, redraw)
+  read(chain.client, heights, facts, redraw)
     .catch(() => {})
     .finally(() => (mayReadAt = Date.now() + PAUSE_MS));
-  return moments;
+  return facts;
 }
 
-/** @type {(client: Client, heights: number[], moments: Map<number, any>, redraw: () => void) => Promise<void>} */
-async function read(client, heights, moments, redraw) {
+/** @type {(client: Client, heights: number[], facts: Map<number, any>, redraw: () => void) => Promise<void>} */
+async function read(client, heights, facts, redraw) {
   const get = (/** @type {string} */ path) =>
     client.get(path).catch((error) => {
       if (error.code === 'unreachable') throw error;
       return null;
     });
-  const unknown = (/** @type {keyof Moment} */ field) => heights.filter((height) => moments.get(height)[field] === undefined).reverse();
+  const unknown = (/** @type {keyof SnapshotFacts} */ field) => heights.filter((height) => facts.get(height)[field] === undefined).reverse();
   const timeless = unknown('time');
   for (let start = 0; start < timeless.length; start += AT_ONCE) {
-    const readTime = async (height) => (moments.get(height).time = (await get(`/v1/light/${height}`))?.header.time ?? null);
+    const readTime = async (height) => (facts.get(height).time = (await get(`/v1/light/${height}`))?.header.time ?? null);
     await Promise.all(timeless.slice(start, start + AT_ONCE).map(readTime));
     redraw();
   }
@@ -54,7 +54,7 @@ async function read(client, heights, moments, redraw) {
       const picture = await get(`/v1/pictures/${height}?proof=true`);
       const waiting = picture && allWaiting(picture).length;
       // The newest picture can still grow.
-      if (!picture || picture.complete || height !== heights.at(-1)) moments.get(height).waiting = waiting;
+      if (!picture || picture.complete || height !== heights.at(-1)) facts.get(height).waiting = waiting;
       // Each report lists them again.
       if (picture) ids += waiting * picture.parts.length;
     };
