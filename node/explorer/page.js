@@ -217,7 +217,7 @@ export class Page {
   /** What is wrong with the whole chain. The first page has it as its title. @type {() => Content} */
   #alarm() {
     const parts = this.#network && this.context.route.page !== '' ? headline(this.#network) : [];
-    const text = parts.filter(({ isDetail }) => !isDetail).map((part) => part.text);
+    const text = parts.filter(({ isWrong, isDetail }) => isWrong && !isDetail).map((part) => part.text);
     return parts[0]?.isWrong && h('p', { class: 'alarm' }, h('a', { href: link('') }, text));
   }
 

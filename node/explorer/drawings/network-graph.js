@@ -1,12 +1,12 @@
-// The nodes of the network, and what moves between them.
+// The nodes of the network, their links, and what moves between them.
 //
 // A ring means that a validator votes, as the nodes say. Squares are blocks on their way from their
 // proposers, and dots are the votes that came back. All of them were really there.
 
 import { h } from '../lib/element.js';
 import { duration, firstOf, shortened } from '../lib/text.js';
+import { isCut, isSlow } from '../network/faults.js';
 import { colorOf, drawing } from './drawing.js';
-import { drawLink } from './links.js';
 
 /** Without a block for this time, nobody can say who proposes. */
 const PROPOSES_MAX_MS = 3000;
@@ -41,7 +41,8 @@ export function activity(node, { certificate, speed, now, nodeNow, last }) {
 /** @type {(node: NetworkNode) => boolean} */
 export const isFailing = ({ condition }) => ['down', 'absent', 'lost', 'diverged', 'outdated'].includes(condition);
 
-/** @typedef {import('./links.js').Point} Point */
+/** @typedef {import('../network/faults.js').Fault} Fault */
+/** @typedef {{ x: number, y: number }} Point */
 
 /** Points on an ellipse. @type {(length: number, width: number, height: number, margin: Point) => Point[]} */
 export function places(length, width, height, margin) {
@@ -143,4 +144,38 @@ function movement({ height, proposer, signers }, nodes, at) {
     const vote = { key: `${height} from ${node.name}`, class: `vote ${colorOf(node.number)}`, r: 2.6, style: way(at[to], at[from]) };
     return [h('rect', block), hasVoted && h('circle', vote)];
   });
+}
+
+/** A cross, and an arrow that points where the lost messages would go. */
+const MARKS = { cut: 'M-4 -4L4 4M-4 4L4 -4', 'one-way': 'M-4 -4L4 0L-4 4Z' };
+/** Marks are off center, where the diagonals would cover each other. */
+const MARK_AT = 0.36;
+
+/** @type {(kind: string, from: Point, to: Point) => Content} */
+function line(kind, from, to) {
+  const dx = to.x - from.x;
+  const dy = to.y - from.y;
+  const transform = `translate(${from.x + MARK_AT * dx} ${from.y + MARK_AT * dy}) rotate(${(Math.atan2(dy, dx) * 180) / Math.PI})`;
+  return [
+    h('path', { class: `link ${kind}`, d: `M${from.x} ${from.y}L${to.x} ${to.y}` }),
+    MARKS[kind] && h('path', { class: 'link-mark', d: MARKS[kind], transform }),
+  ];
+}
+
+/** @typedef {Point & { name: string, isFailing: boolean }} End */
+
+/** @type {(faults: Fault[], a: End, b: End) => Content} */
+function drawLink(faults, a, b) {
+  const isBackCut = isCut(faults, b.name, a.name);
+  if (isCut(faults, a.name, b.name)) return line(isBackCut ? 'cut' : 'one-way', a, b);
+  if (isBackCut) return line('one-way', b, a);
+  if (isSlow(faults, a.name, b.name)) return line('slow', a, b);
+  return line(a.isFailing || b.isFailing ? 'broken' : '', a, b);
+}
+
+/** @type {(fault: Fault) => Content} */
+export function linkSample(fault) {
+  if (fault.kind === 'diverged') return null;
+  const kind = fault.kind === 'link' ? 'slow' : fault.one_way ? 'one-way' : 'cut';
+  return h('svg', { class: 'link-sample', viewBox: '0 0 36 10', 'aria-hidden': 'true' }, line(kind, { x: 0, y: 5 }, { x: 36, y: 5 }));
 }

@@ -146,9 +146,10 @@ export const hasDiverged = ({ verdict, divergedAt }) => verdict.result === 'diff
  */
 export function addSides(nodes, faults) {
   const validators = nodes.filter(({ isValidator }) => isValidator);
-  const live = validators.filter(({ standsStill, condition }) => standsStill && ['votes', 'absent'].includes(condition));
-  const areCut = (a, b) => a.misses.includes(b.address) && b.misses.includes(a.address);
   const partition = faults.find((fault) => fault.kind === 'partition');
+  const live = validators.filter((node) => (partition ? node.answers : node.standsStill) && ['votes', 'absent'].includes(node.condition));
+  /** @type {(a: NetworkNode, b: NetworkNode) => boolean} */
+  const areCut = (a, b) => a.misses.includes(`${b.address}`) && b.misses.includes(`${a.address}`);
   if (!partition && !live.some((a) => live.some((b) => areCut(a, b)))) return;
   const groups = partition?.groups.slice(0, partition.one_way ? 1 : undefined);
   for (const node of groups ? nodes : live) {

@@ -60,7 +60,7 @@ export class RootReader {
 
   /** @type {(node: NetworkNode, path: string, signal?: AbortSignal) => Promise<any>} */
   #get({ url }, path, signal = AbortSignal.timeout(ANSWER_MAX_MS)) {
-    this.#requests++;
+    if (!signal.aborted) this.#requests++;
     return request(withToken(`${url}`), path, undefined, signal);
   }
 

@@ -52,7 +52,7 @@ function row(node, network) {
     const page = network.snapshots.includes(height) ? 'snapshot' : 'block';
     const href = result === 'differs' ? link('difference', height, node.name) : link(page, height);
     const title = `${node.name} at block ${count(height)}: ${result}`;
-    return h('a', { key: height, class: `cell ${result}`, href, title, tabindex: -1 }, result === 'differs' && '×');
+    return h('a', { key: height, class: `cell ${result} ${results.includes('differs') ? 'disputed' : ''}`, href, title, tabindex: -1 }, result === 'differs' && '×');
   });
   return h('div', { key: node.name }, h('bdi', null, node.name), h('span', { class: 'cells' }, cells), describe(node, network));
 }

@@ -59,7 +59,7 @@ export const difference = {
     const [height, name] = [Number(text(route.names[0])), text(route.names[1])];
     const answering = network.nodes.filter(({ answers }) => answers);
     const wrong = answering.find((node) => node.name === name);
-    if (!wrong) throw { message: `this page cannot ask ${name}`, help: 'run `tintype diff` on a host that can' };
+    if (!wrong) throw { message: `this page cannot ask ${name}`, help: 'run `tintype diff` on a host that can. A restart repairs a diverged node' };
     const others = answering.filter((node) => node !== wrong && node.height >= height).slice(0, SOURCES_MAX);
     let failure;
     // The others keep a disputed state only for a validator. A follower still has its own state before that.
@@ -80,7 +80,7 @@ export const difference = {
     const { name, isTestnet, verdict } = context.network.nodes.find((node) => node.name === wrong.name) ?? wrong;
     const source =
       right === wrong
-        ? ['No other node has that state any more. These are all entries that changed since block ', block(height - 1)]
+        ? ['No other node served that state. These are all entries that changed since block ', block(height - 1)]
         : [`Compared with ${right.name}, which agrees with block `, block(height)];
     const restart = isTestnet && isName(name) ? ['run ', command(`tintype testnet restart ${name}`)] : 'restart it.';
     return [
