@@ -3,8 +3,7 @@
 
 import { asSentence, count, listed, named } from '../lib/text.js';
 import { HEAL } from './faults.js';
-import { FAILED, hasDiverged, hasSideWithQuorum } from './nodes.js';
-import { isQuorum } from './quorum.js';
+import { FAILED, hasDiverged, isQuorumSplit } from './nodes.js';
 import { ascending, differsAt } from './roots.js';
 
 /** @typedef {import('./nodes.js').Condition} Condition */
@@ -61,10 +60,8 @@ export function headline(summary) {
 function describePartitionStall({ faults, nodes, last, now }) {
   const partition = faults.find((fault) => fault.kind === 'partition');
   const validators = nodes.filter(({ isValidator }) => isValidator);
-  if (!last || now - last.arrived <= STOP_MS) return null;
+  if (!last || now - last.arrived <= STOP_MS || !isQuorumSplit(validators)) return null;
   const failed = validators.filter(({ condition }) => FAILED.includes(condition));
-  const working = validators.filter((node) => !failed.includes(node));
-  if (!isQuorum(working, validators) || hasSideWithQuorum(validators)) return null;
   return [
     { text: `A ${partition?.one_way ? 'one-way ' : ''}partition has stalled the chain. `, isWrong: true },
     ...(failed.length > 0 ? [...describe(failed), { text: '. ' }] : []),
@@ -95,6 +92,8 @@ function describeNotices(nodes) {
 /** @type {(summary: Summary) => Part[]} */
 function describeChain({ nodes, tolerance, validatorsNeeded, last, now, problems }) {
   const reachable = nodes.filter(({ url }) => url !== null);
+  const answering = nodes.filter(({ answers }) => answers);
+  if (answering.length > 0 && answering.every(({ divergedAt }) => divergedAt)) return [{ text: 'No other node answers.' }];
   const failures = reachable.map(({ since }) => since ?? 0);
   // What the nodes say that have answered. One that votes or follows has the newest blocks.
   const standsStill = reachable.some((node) => node.standsStill);

@@ -155,13 +155,13 @@ export function addSides(nodes, faults) {
   for (const node of groups ? nodes : live) {
     node.side = groups?.findIndex((group) => group.includes(node.name)) ?? live.findIndex((other) => !areCut(node, other));
   }
-  if (!hasSideWithQuorum(validators)) for (const node of live) node.condition = 'waiting';
+  if (isQuorumSplit(validators)) for (const node of live) node.condition = 'waiting';
 }
 
-/** @type {(validators: NetworkNode[]) => boolean} */
-export function hasSideWithQuorum(validators) {
+/** Whether the working validators are a quorum, but no side is. @type {(validators: NetworkNode[]) => boolean} */
+export function isQuorumSplit(validators) {
   const working = validators.filter(({ condition }) => !FAILED.includes(condition));
-  return working.some((a) => isQuorum(working.filter((b) => a.side === b.side), validators));
+  return isQuorum(working, validators) && !working.some((a) => isQuorum(working.filter((b) => a.side === b.side), validators));
 }
 
 /**

@@ -373,6 +373,13 @@ test('a diverged validator or follower is named, and the nodes that report it lo
   }
 });
 
+test('a diverged node alone does not show that the chain is stalled', () => {
+  const network = testnet(4);
+  network.endpoints.splice(1);
+  says(network, 'node0', { alarm: 'diverged', stands_still_seconds: 20 });
+  assert.equal(sentence(network, 20_000), 'node0 has diverged at block 11. No other node answers.');
+});
+
 test('a node that stops answering is unknown, unless its attestation speaks for it', () => {
   const network = testnet(4);
   claim(network, 10, { node0: 'r', node1: 'r', node2: 'r', node3: 'r' });
