@@ -76,7 +76,7 @@ test('an open page says where the blocks begin while the node prunes', async (t)
     await shows(page, /The nodes keep the blocks from \d+ on/);
   }
   await page.getByRole('link', { name: 'Now', exact: true }).click();
-  await shows(page, 'All state roots are equal');
+  await shows(page, /with the certified state.*node0agrees at/);
   await shows(page, '✓', '#trust');
 });
 
