@@ -24,12 +24,27 @@ fn main() {
     let line = |(path, file): &(String, PathBuf)| {
         // Scripts import each other by their places in the repository.
         let content = fs::read_to_string(file).unwrap();
-        let content = content.replace(&format!("../{}/", CLIENT.0), &format!("..{}/", CLIENT.1));
+        let mut content =
+            content.replace(&format!("../{}/", CLIENT.0), &format!("..{}/", CLIENT.1));
+        if path.starts_with("/explorer/") && path.ends_with(".js") {
+            content = content.split_inclusive('\n').map(without_comment).collect();
+        }
         format!("({path:?}, {content:?}.as_bytes()),\n")
     };
     let lines: String = files.iter().map(line).collect();
     let out = PathBuf::from(env::var_os("OUT_DIR").unwrap());
     fs::write(out.join("explorer_files.rs"), format!("&[\n{lines}]\n")).unwrap();
+}
+
+/// Empties a line that is only a comment. The page gets smaller, and errors keep their line numbers.
+fn without_comment(line: &str) -> &str {
+    let text = line.trim();
+    let is_doc_comment = text.starts_with("/**") && text.find("*/") == Some(text.len() - 2);
+    if is_doc_comment || text.starts_with("//") {
+        "\n"
+    } else {
+        line
+    }
 }
 
 fn collect(folder: &Path, path: &str, files: &mut Vec<(String, PathBuf)>) {
