@@ -131,7 +131,7 @@ def main() -> int:
         if len(names) > 1 or given.rows or given.baseline or given.baseline_commit:
             command.error("`page` takes no other scenario, no --rows and no baseline")
         if not given.cometbft:
-            command.error("`page` needs --cometbft PATH; docs/benchmarks.md says how to install it")
+            command.error("`page` needs --cometbft PATH; see tests/benchmarks/README.md")
         names = [name for name, one in SCENARIOS.items() if one in ON_PAGE]
         given.alone = True
         given.runs = given.runs or 1

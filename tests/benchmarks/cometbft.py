@@ -112,7 +112,7 @@ def measure_cometbft(program: Path, seconds: int) -> Figures:
 def cometbft(settings: Settings) -> Result:
     """four validators beside those of CometBFT; needs --cometbft (three runs)"""
     program = settings.cometbft
-    assert program, "name CometBFT's binary with --cometbft PATH; docs/benchmarks.md says how to install it"
+    assert program, "name CometBFT's binary with --cometbft PATH; see tests/benchmarks/README.md"
     assert os.access(program.with_name("load"), os.X_OK), f"CometBFT's tool `load` must be in {program.parent}"
 
     def ours() -> Figures:

@@ -2,7 +2,7 @@
 
 The host `office` has no node. It runs the clients, the backup, a mirror and Prometheus. The key of `bern`
 moves into SoftHSM on `vault`, and gets a second node on `spare`. After each step, all nodes are compared with the
-clients' own record, and `stranger` must have got nothing. docs/operating.md gives the reasons for the order.
+clients' own record, and `stranger` must have got nothing. README.md describes the drill.
 
 The chain is private from its genesis on. One that begins on an old protocol is closed after its upgrade.
 """
@@ -240,7 +240,7 @@ class Year(Consortium):
     def forget_the_old_keys(self) -> None:
         """Prune all blocks of the old keys, and verify from the genesis"""
         self.await_pruning(self.replaced_at + 1)
-        self.office.do(Section("verifying.md#how-answers-are-verified").command("tintype verify chain"))
+        self.office.do(Section("verifying.md#verifying-the-chain").command("tintype verify chain"))
         self.assert_validators()
         self.await_absent([])
         self.release(1)
