@@ -1,0 +1,45 @@
+"""The recipe for real money in docs/books.md gives the balances that the page states."""
+
+from bookkeeping import Books
+from harness.runbooks import Section
+
+RECIPE = Section("books.md#balances-that-stand-for-real-money")
+NO_DEPOSITS = RECIPE.command("tintype tx parameter entry_deposit")
+PAY_IN = RECIPE.command("tintype tx transfer treasury customer")
+WITHDRAW = RECIPE.command("tintype tx transfer customer treasury")
+SUPPLY = 100_000
+
+
+class RealMoney(Books):
+    def do(self, line, exit_code=0):
+        return self.program(line.removeprefix("tintype "), exit_code)
+
+    def open_bank(self, skip=None):
+        start, *steps = RECIPE.script("tintype testnet --detach")
+        self.program.start_testnet(start.removeprefix("tintype testnet --detach "))
+        for line in steps:
+            if line != skip:
+                self.do(line)
+
+    def assert_balances(self, after, **expected):
+        found = self.balances(f"--min-height {after['height']}")
+        self.assertEqual({name: found[self.address_of(name)] for name in expected}, expected)
+
+
+class RealMoneyWithoutDeposits(RealMoney):
+    def test_a_customer_withdraws_everything_and_retries_pay_nothing(self):
+        self.open_bank()
+        for line, issued in ((PAY_IN, 4000), (WITHDRAW, 0)):
+            self.assert_balances(self.do(line), treasury=SUPPLY - issued, customer=issued)
+            self.assertTrue(self.do(line)["repeated"])
+        lines = self.do(RECIPE.command("tintype query statement"))["lines"]
+        self.assertEqual([(one["reference"], one["change"]) for one in lines[1:]], [("BANK-1", -4000), ("OUT-1", 4000)])
+
+
+class RealMoneyWithDeposits(RealMoney):
+    def test_with_the_default_deposit_a_withdrawal_needs_one_more_cent(self):
+        self.open_bank(skip=NO_DEPOSITS)
+        self.assert_balances(self.do(PAY_IN), treasury=SUPPLY - 4002, customer=4000)
+        self.assertEqual(self.do(WITHDRAW, 3)["error"]["code"], "insufficient_for_deposit")
+        self.do("tintype tx transfer treasury customer 0.01EUR")
+        self.assert_balances(self.do(WITHDRAW), treasury=SUPPLY - 3, customer=0)
