@@ -146,9 +146,15 @@ class BreakableTestnet(Scene):
             text = program.execute(command).stdout.decode()
             self.assertEqual(re.findall(r"node\d", text)[0], "node2", text)
             self.assertEqual(re.findall(r"REMEDY  (\w+)", text), ["node2"], text)
-        advice = program("doctor --dir testnet/node0", 1)["remedies"][0]
+        self.assertEqual([one["node"] for one in program("doctor --dir testnet/node0", 1)["remedies"]], ["node2"])
+        advice = program("status node0", 4)["remedies"][0]
         self.assertIn("node2", program(advice["command"].removeprefix("tintype "), 4)["error"]["message"])
         self.assertNotIn("1 more validator may fail", text_of(program, "testnet status"))
+        program("testnet stop node2")
+        for options in ("", f"--height {paid['height']}"):
+            [stopped] = program(f"verify roots {options}", 4)["left_out"]
+            self.assert_has(stopped["verdict"], result="differs", evidence="attestation", height=changed["height"])
+        self.assertEqual([one["node"] for one in program("doctor", 1)["remedies"]], ["node2"])
         program(status["remedies"][0]["command"].removeprefix("tintype "))
         self.wait_until_committed(paid)
         self.assertEqual(program("status --wait 60")["faults"], [])

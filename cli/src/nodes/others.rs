@@ -7,6 +7,7 @@ use super::{
         RootComparison,
     },
     ask_all, other_chain_text,
+    remedies::{Advice, NodePlace},
 };
 use crate::output::table::{or_dash, table};
 use client::api::{self, ListedNode};
@@ -52,6 +53,12 @@ impl OtherNode {
             verdict,
             validator_key: listed.validator,
         }
+    }
+
+    /// The restart that rebuilds its state, if it differs.
+    pub fn remedy(&self) -> Option<Advice> {
+        let restart = || NodePlace::Remote.advice(&self.name, api::RemedyKind::Restart.into());
+        self.verdict.differs().then(restart)
     }
 
     /// Returns a validator that was found and votes, but whose API cannot be used.

@@ -19,6 +19,7 @@ use ledger::{
     text::secrets::without_passwords,
     units::Height,
 };
+use node::runtime::ANOTHER_ROOT;
 use serde::Serialize;
 
 #[derive(Clone, Debug, Serialize)]
@@ -43,6 +44,10 @@ pub struct Roots {
     /// Whether there is a genesis or a block to verify certificates with.
     #[serde(skip)]
     pub has_trust: bool,
+    /// A node's report that a validator differs. It is the only evidence if that node runs a release
+    /// before 0.1.6, or has long pruned the height.
+    #[serde(skip)]
+    pub reported_dispute: Option<String>,
 }
 
 /// A state root that a quorum has signed.
@@ -290,7 +295,16 @@ fn report(comparison: &RootComparison, is_height_given: bool) -> Result<Roots> {
         }),
         certificate_fault: comparison.certificate_fault.clone(),
         has_trust: comparison.has_trust,
+        reported_dispute: answering()
+            .find_map(reported_dispute)
+            .filter(|_| !is_height_given),
     })
+}
+
+fn reported_dispute(judged: &JudgedNode) -> Option<String> {
+    let problems = &judged.node.answer.as_ref().ok()?.document.status.problems;
+    let problem = problems.iter().find(|text| text.contains(ANOTHER_ROOT))?;
+    Some(format!("{} reports that {problem}", judged.node.name))
 }
 
 fn node_root(judged: &JudgedNode, height: Height) -> Option<NodeRoot> {

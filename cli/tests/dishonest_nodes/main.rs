@@ -414,3 +414,12 @@ fn a_saved_answer_is_checked_offline() {
     let (exit, report) = world.query(&node, "accounts --proof");
     assert_eq!((exit, &report["error"]["code"]), (2, &json!("usage")));
 }
+
+#[test]
+fn a_forged_payment_cannot_pass_as_its_block() {
+    let world = World::new();
+    let mut forged = json!(world.chain.block(1));
+    assert_eq!(world.verify(&forged).0, 0);
+    forged["operations"] = json!([{"kind": "transfer", "amount": 5000}]);
+    assert_eq!(world.verify(&forged).1["error"]["code"], "bad_answer");
+}

@@ -162,3 +162,55 @@ fn only_its_own_signature_speaks_for_a_hidden_validator() {
         }
     }
 }
+
+fn without_block_1(target: &str, response: &mut (u16, Value)) {
+    match target {
+        "/v1/status" => response.1["earliest_block"] = 2.into(),
+        "/v1/light/1" => *response = error(410, "pruned", "it is gone"),
+        _ => {}
+    }
+}
+
+#[test]
+fn a_pruned_height_is_compared_without_its_certificate() {
+    let world = World::new();
+    let nodes = pair(&world.chain, without_block_1);
+    let report = world
+        .program()
+        .ok(&format!("verify roots --height 1 --node {nodes}"));
+    assert_has(
+        &report["nodes"][0]["verdict"],
+        &json!({"result": "agrees", "compared_with": "nodes"}),
+    );
+
+    let claim = AttestedRoot {
+        height: Height(1),
+        root: StateRoot([7; 32]),
+    };
+    let signed = cli::api::SignedRoot::from(Attestation::new(
+        &key(1),
+        &world.chain.genesis.chain_id(),
+        claim,
+    ));
+    let url = named(&world.chain, "api", move |target, response| {
+        without_block_1(target, response);
+        if target.starts_with("/v1/attestations") {
+            *response = (200, json!({"attestations": [signed]}));
+        }
+    });
+    world.program().ok(&format!("remote add api {url}"));
+    let report = world.program().fails("verify roots", 4, "roots_differ");
+    assert_eq!(report["others"][0]["agrees"], false);
+}
+
+#[test]
+fn an_old_node_can_only_report_that_a_hidden_validator_differs() {
+    let world = World::new();
+    let url = named(&world.chain, "old", |target, (_, answer)| {
+        if target == "/v1/status" {
+            answer["problems"] = json!(["validator v has signed another state root at height 1"]);
+        }
+    });
+    world.program().ok(&format!("remote add old {url}"));
+    world.program().fails("verify roots", 4, "roots_differ");
+}

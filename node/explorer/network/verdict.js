@@ -38,6 +38,7 @@ function verdict(all, node) {
 /** @type {(all: Evidence, node: Claims, height: number) => Compared | null} */
 function compare({ certified, nodes }, node, height) {
   if (certified?.[height]) return against(node, height, 'certificate', certified[height]);
+  if (height >= (node.diverged_at ?? Infinity)) return null;
   const claims = nodes
     .filter((other) => other.is_witness && height < (other.diverged_at ?? Infinity))
     .flatMap((other) => other.roots?.[height] ?? []);

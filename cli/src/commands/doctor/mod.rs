@@ -77,13 +77,17 @@ pub fn run(context: &Context) -> Result {
     checks.extend(upgrade_advice(&members));
     let folders = Vec::from_iter(members.iter().map(|member| check_folder(member, chain)));
     let faults = folders.iter().map(FolderChecks::faults).collect();
-    let nodes = Poller::poll_members(&context.dir, &members, faults);
-    let difference = text::difference(&Vec::from_iter(
-        nodes.iter().map(|node| (&*node.name, &node.verdict)),
-    ));
+    let (nodes, others) = Poller::poll_members(&context.dir, &members, faults);
+    let mut verdicts = Vec::from_iter(nodes.iter().map(|node| (&*node.name, &node.verdict)));
+    verdicts.extend(others.iter().map(|node| (&*node.name, &node.verdict)));
+    let difference = text::difference(&verdicts);
     let mut remedies = Vec::new();
     for ((member, folder), node) in members.iter().zip(folders).zip(nodes) {
         remedies.extend(check_node(member, folder, node, &mut checks));
+    }
+    for other in others.iter().filter(|other| other.verdict.differs()) {
+        checks.push(check_root(&other.name, &other.verdict));
+        remedies.extend(other.remedy());
     }
     let failed = checks.iter().filter(|check| !check.ok).count();
     let remedies = remedies::merged(remedies.into_iter());
@@ -224,10 +228,11 @@ fn check_node(
     for (name, checked) in folder.0 {
         checks.push(Check::of(member, &name, finding(checked)));
     }
-    checks.push(check_root(member, &node.verdict));
+    checks.push(check_root(&member.name, &node.verdict));
     if node.state == State::Stopped {
         // A node that is merely stopped passes.
-        node.remedies.retain(|_| !faults.is_empty());
+        node.remedies
+            .retain(|_| !faults.is_empty() || node.verdict.differs());
         return node.remedies;
     }
     node.problems
@@ -239,14 +244,14 @@ fn check_node(
     node.remedies
 }
 
-fn check_root(member: &Member, verdict: &NodeVerdict) -> Check {
+fn check_root(name: &str, verdict: &NodeVerdict) -> Check {
     let found = match verdict.cause() {
         Some(cause) => Err((format!("{cause} ({})", verdict.evidence()), String::new())),
         None => Ok(format!("{} ({})", verdict.summary(), verdict.evidence())),
     };
     Check {
         verdict: Some(verdict.clone()),
-        ..Check::of(member, "state root", found)
+        ..Check::new(format!("{name}: state root"), found)
     }
 }
 

@@ -59,7 +59,7 @@ pub enum ComparisonRole {
     Selected,
     /// It gets a verdict, but no other node is compared with it.
     Other,
-    /// It is known not to run this chain now, so its attestations are not used.
+    /// It is known not to run this chain now, so its attestation can show only a difference.
     Skipped,
 }
 

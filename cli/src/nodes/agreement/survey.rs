@@ -21,6 +21,9 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
+/// How many attested heights without a certificate are compared with the nodes that answer.
+const UNCERTIFIED_HEIGHTS_MAX: usize = 4;
+
 pub(super) struct Survey<'a> {
     options: ComparisonOptions<'a>,
     nodes: Vec<SurveyedNode>,
@@ -55,7 +58,6 @@ impl<'a> Survey<'a> {
         self.certify_claims();
         self.add_validators();
         self.add_attestations();
-        self.certify_claims();
         let height = self.options.height.or_else(|| self.common_height());
         if let Some(height) = height {
             self.ask_everybody(height);
@@ -170,7 +172,7 @@ impl<'a> Survey<'a> {
                 let node = NodeToCompare {
                     name,
                     key: listed.validator,
-                    answer: Err("it is not among the remotes".into()),
+                    answer: Err("its API was not asked".into()),
                     role: ComparisonRole::Other,
                 };
                 self.nodes.push(SurveyedNode::new(node, &[], None));
@@ -182,9 +184,7 @@ impl<'a> Survey<'a> {
     /// The key of a validator for which only attestations can speak. They are not those of a
     /// signer's spare node, which shares the key of a node that answers.
     fn hidden_key(&self, node: &NodeToCompare) -> Option<PublicKey> {
-        let key = node
-            .key
-            .filter(|_| node.answer.is_err() && node.role != ComparisonRole::Skipped)?;
+        let key = node.key.filter(|_| node.answer.is_err())?;
         let is_validator = (self.newest_block())
             .is_none_or(|block| block.validators.get(&key.address()).is_some());
         let mut answers = self
@@ -208,24 +208,44 @@ impl<'a> Survey<'a> {
             return;
         };
         let sources = self.sources(height);
-        let mut attested = hidden::attested_roots(&wanted, height, &sources);
-        attested.retain(|_, claim| self.options.height.is_none_or(|only| only == claim.height));
+        let attested = hidden::attested_roots(&wanted, height, &sources);
         let absent = sources
             .iter()
             .find_map(|one| one.document.absence.absent_validators.clone());
         for (node, key) in self.nodes.iter_mut().zip(keys) {
             let Some(key) = key else { continue };
             node.claims.source = RootSource::Attestation;
-            node.claims
-                .roots
-                .extend(attested.get(&key).map(|claim| (claim.height, claim.root)));
-            node.claims.is_absent = absent.iter().flatten().any(|one| one.public_key == key);
+            let Some(claim) = attested.get(&key) else {
+                continue;
+            };
+            node.claims.roots.insert(claim.height, claim.root);
+            node.claims.is_absent = node.node.role == ComparisonRole::Skipped
+                || match self.options.height {
+                    Some(only) => claim.height < only,
+                    None => absent.iter().flatten().any(|one| one.public_key == key),
+                };
         }
-        if self.options.certifier.is_none()
-            && let Some(newest) = attested.values().map(|claim| claim.height).max()
-        {
-            self.ask_everybody(newest);
+        self.certify_claims();
+        // Nodes remember their roots for longer than they keep pruned headers.
+        let mut uncertified = BTreeSet::from_iter(attested.values().map(|claim| claim.height));
+        uncertified.retain(|height| self.block(*height).is_none());
+        for height in uncertified.into_iter().rev().take(UNCERTIFIED_HEIGHTS_MAX) {
+            self.ask_everybody(height);
         }
+    }
+
+    /// Pruning excuses a missing certificate, but never for a node's newest block.
+    fn certified_from(&self) -> Option<Height> {
+        let first = self.options.certifier?.first_height;
+        let kept = (self.nodes.iter())
+            .filter_map(|node| Some(&node.answer()?.document.status))
+            .filter(|status| status.height >= first)
+            .map(|status| {
+                status
+                    .height
+                    .min(status.earliest_block.unwrap_or(status.height))
+            });
+        kept.min().max(Some(first))
     }
 
     fn verdicts(&self, preferred_height: Option<Height>) -> Vec<RootVerdict> {
@@ -234,7 +254,7 @@ impl<'a> Survey<'a> {
             certified: headers
                 .map(|header| (header.height, header.state_root))
                 .collect(),
-            certified_from: self.options.certifier.map(|one| one.first_height),
+            certified_from: self.certified_from(),
             preferred_height,
             nodes: self.nodes.iter().map(|node| node.claims.clone()).collect(),
         };
@@ -326,10 +346,14 @@ impl<'a> Survey<'a> {
             .or(node.refusals.values().last());
         let refusal = refusal.map_or(NO_STATE, String::as_str);
         match reason {
+            _ if node.node.role == ComparisonRole::Skipped => refusal.to_owned(),
             UnknownReason::NoRoot if node.claims.source == RootSource::Attestation => {
-                format!("{refusal}; no node has its attestation")
+                format!("{refusal}; no node serves its attestation")
             }
             UnknownReason::NoRoot => refusal.to_owned(),
+            UnknownReason::Absent if self.options.height.is_some() => {
+                format!("{refusal}; its attestation is for height {highest}")
+            }
             UnknownReason::Absent => format!("{refusal}; it has stopped voting"),
             UnknownReason::NothingToCompare => format!("no other node has height {highest}"),
             UnknownReason::NoCertificate => {

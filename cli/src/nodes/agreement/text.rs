@@ -105,7 +105,7 @@ pub fn headline(nodes: &[NamedVerdict<'_>]) -> String {
         .iter()
         .filter_map(|(_, verdict)| verdict.result.compared());
     let reference = if !roots.all(|one| one.compared_with == RootReference::Certificate) {
-        " with each other, without a certificate"
+        ", but without a certificate"
     } else if parts.is_empty() {
         " with the certified state"
     } else {
@@ -191,7 +191,7 @@ impl NodeVerdict {
             return Some(format!("it cannot reproduce the certified block {height}"));
         };
         let expected = match (compared.compared_with, compared.expected_root) {
-            (RootReference::Nodes, Some(root)) => format!("most nodes have {}", short(&root)),
+            (RootReference::Nodes, Some(root)) => format!("the other nodes have {}", short(&root)),
             (RootReference::Nodes, None) => "other nodes have another".to_owned(),
             (_, Some(root)) => format!("the validators certified {}", short(&root)),
             (_, None) => "the validators certified another".to_owned(),

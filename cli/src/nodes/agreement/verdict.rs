@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 #[serde(default)]
 pub struct RootEvidence {
     pub certified: BTreeMap<Height, StateRoot>,
-    /// The chain's first height with a certificate. `None` if there is nothing to verify one with.
+    /// The first height whose certificate some node must have. `None` if there is nothing to verify one with.
     pub certified_from: Option<Height>,
     /// The height to name if a node agrees at several. By default it is the node's highest.
     pub preferred_height: Option<Height>,
@@ -31,8 +31,14 @@ pub struct NodeClaims {
     pub diverged_at: Option<Height>,
     /// Whether other nodes may be compared with it. A second URL of one node is no witness.
     pub is_witness: bool,
-    /// Whether it has stopped voting, so that an earlier attestation says nothing about it now.
+    /// Whether it may have halted since its attestation, which then can show only a difference.
     pub is_absent: bool,
+}
+
+impl NodeClaims {
+    fn has_diverged_by(&self, height: Height) -> bool {
+        self.diverged_at.is_some_and(|at| at <= height)
+    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -160,8 +166,11 @@ impl RootEvidence {
         if let Some(certified) = self.certified.get(&height) {
             return Some(with(Some(*certified), RootReference::Certificate));
         }
+        if node.has_diverged_by(height) {
+            return None;
+        }
         let claims: Vec<StateRoot> = (self.nodes.iter())
-            .filter(|other| other.is_witness && other.diverged_at.is_none_or(|at| height < at))
+            .filter(|other| other.is_witness && !other.has_diverged_by(height))
             .filter_map(|other| other.roots.get(&height).copied())
             .collect();
         if claims.is_empty() || claims == [root] {

@@ -13,7 +13,7 @@ pub use one_node::{NodeStatus, State};
 use super::{
     KnownNode, Selection,
     agreement::{
-        self, AnsweringNode, Certifier, ComparisonOptions, NodeToCompare, RootComparison,
+        AnsweringNode, Certifier, ComparisonOptions, NodeToCompare, RootComparison,
         text::NamedVerdict,
     },
     ask_all, chain_of, local_nodes,
@@ -183,11 +183,12 @@ impl Poller {
     }
 
     /// The status of nodes whose folders have these faults, whatever the state of `dir` around them.
+    /// Also returns the other validators, as these nodes know them.
     pub fn poll_members(
         dir: &Path,
         members: &[Member],
         faults: Vec<Vec<FolderFault>>,
-    ) -> Vec<NodeStatus> {
+    ) -> (Vec<NodeStatus>, Vec<OtherNode>) {
         let known = Vec::from_iter(members.iter().map(|member| match member.dir.path() == dir {
             true => KnownNode::Own(member.clone()),
             false => KnownNode::OfTestnet(member.clone()),
@@ -198,15 +199,20 @@ impl Poller {
         let (mut nodes, answers) = poller.ask(&known);
         let options = ComparisonOptions {
             certifier: poller.certifier.as_ref(),
+            adds_validators: true,
             ..ComparisonOptions::default()
         };
-        let comparison = agreement::compare(
-            poller.to_compare(&known, &nodes, answers, poller.chain),
-            options,
-        );
-        poller.diagnose(&known, &mut nodes, &comparison, faults);
-        blame_differing_nodes(&mut nodes, &[]);
-        nodes
+        let selected = poller.to_compare(&known, &nodes, answers, poller.chain);
+        let selection = Selection {
+            dir: dir.to_owned(),
+            nodes: known,
+            others: Vec::new(),
+            is_given: false,
+        };
+        let (comparison, others) = others::compare_all(&selection, selected, poller.chain, options);
+        poller.diagnose(&selection.nodes, &mut nodes, &comparison, faults);
+        blame_differing_nodes(&mut nodes, &others);
+        (nodes, others)
     }
 
     /// The client with which the last poll has asked this node.
@@ -325,13 +331,7 @@ impl Poller {
         {
             all.push(NodePlace::of_known(first).advice(first.name(), RemedyKind::Heal.into()));
         }
-        for other in status
-            .others
-            .iter()
-            .filter(|other| other.verdict.has_diverged())
-        {
-            all.push(NodePlace::Remote.advice(&other.name, RemedyKind::Restart.into()));
-        }
+        all.extend(status.others.iter().filter_map(OtherNode::remedy));
         for node in &status.nodes {
             // The launcher shows its nodes while they start and sync, which needs no remedy.
             let is_launching = self.given.is_none() && node.problems.is_empty();

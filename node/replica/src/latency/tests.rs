@@ -6,8 +6,17 @@ use ledger::test_chain::{keys, validator_set};
 /// Runs a round whose prevotes and precommits take these times. Seven validators take turns to
 /// propose. Returns the wait for a proposal.
 fn round(latency: &mut QuorumLatency, has_timed_out: bool, took_ms: [u64; 2]) -> u128 {
-    let height = latency.round.position.0.next();
-    let round = Round(0);
+    let position = (latency.round.position.0.next(), Round(0));
+    round_among(7, position, latency, has_timed_out, took_ms)
+}
+
+fn round_among(
+    validators: u8,
+    (height, round): (Height, Round),
+    latency: &mut QuorumLatency,
+    has_timed_out: bool,
+    took_ms: [u64; 2],
+) -> u128 {
     if has_timed_out {
         latency.record_timeout(height, round);
     }
@@ -21,7 +30,7 @@ fn round(latency: &mut QuorumLatency, has_timed_out: bool, took_ms: [u64; 2]) ->
         };
         latency.record_own_vote(&vote, TimestampMs(0));
         latency.observe(
-            &validator_set(&keys(1, 7)),
+            &validator_set(&keys(1, validators)),
             |_, _| true,
             TimestampMs(took_ms),
         );
@@ -57,5 +66,19 @@ fn faulty_proposers_that_split_the_votes_raise_nothing() {
         let is_faulty = turn % 7 < 2;
         let took_ms = if is_faulty { 4_000 } else { 2 };
         assert_eq!(round(latency, is_faulty, [took_ms; 2]), 500);
+    }
+}
+
+#[test]
+fn three_slow_proposers_in_a_row_raise_timeouts_only_after_a_start() {
+    for (fast_heights, expected) in [(0, [500, 500, 4_500]), (6, [500; 3]), (30, [500; 3])] {
+        let latency = &mut QuorumLatency::default();
+        for height in 1..=fast_heights {
+            round_among(30, (Height(height), Round(0)), latency, false, [2; 2]);
+        }
+        let height = Height(fast_heights + 1);
+        let waits = [0, 1, 2]
+            .map(|round| round_among(30, (height, Round(round)), latency, true, [1_500; 2]));
+        assert_eq!(waits, expected);
     }
 }

@@ -149,6 +149,19 @@ fn read_genesis(context: &Context, args: &AnswerArgs) -> Result<Genesis> {
 impl SavedAnswer<'_> {
     fn check(&self) -> Result<CheckedAnswer> {
         let has = |field: &str| self.document.get(field).is_some();
+        // A forged payment must not pass because the file also contains a true block.
+        let kinds = [
+            "operations",
+            "transactions",
+            "balance",
+            "key_hex",
+            "owner",
+            "operations_hash",
+            "absent",
+        ];
+        if kinds.into_iter().filter(|field| has(field)).count() > 1 {
+            return Err(unreadable("it mixes several types of answer"));
+        }
         if has("waited_with") {
             self.waiting()
         } else if has("transactions") {

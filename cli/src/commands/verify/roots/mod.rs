@@ -8,7 +8,7 @@ use crate::{
     names::Names,
     nodes::{
         KnownNode, Selection,
-        agreement::{Certifier, RootVerdict, UnknownReason, text},
+        agreement::{Certifier, NodeVerdict, RootVerdict, UnknownReason, text},
         context::Context,
         proofs::proof_checker,
         roots::{Roots, compare_nodes},
@@ -21,8 +21,7 @@ use std::time::Duration;
 
 /// How long the other nodes get for a block that one node has just committed.
 const NEW_BLOCK_DELAY: Duration = Duration::from_secs(2);
-const VERIFY_CHAIN: &str =
-    "run `tintype verify chain`, which shows a false header or both branches of a fork";
+const VERIFY_CHAIN: &str = "check --trust, if you gave it, and run `tintype verify chain`, which shows a false header or both branches of a fork";
 
 /// # Errors
 /// Exit code 4 if nodes disagree or cannot be compared, 5 if one does not answer. The nodes of a
@@ -91,6 +90,14 @@ fn failure(selection: &Selection, roots: &Roots, is_alone: bool) -> Option<Failu
         let help = help_for_difference(selection, roots);
         let message = text::causes(&roots.verdicts());
         return Some(Failure::new(Exit::Disagreement, "roots_differ", message).help(help));
+    }
+    let has_unknown = roots
+        .verdicts()
+        .iter()
+        .any(|(_, verdict)| !verdict.agrees());
+    if let Some(dispute) = roots.reported_dispute.clone().filter(|_| has_unknown) {
+        let help = "run `tintype status` on the host of that validator";
+        return Some(Failure::new(Exit::Disagreement, "roots_differ", dispute).help(help));
     }
     if roots.left_out.iter().any(|node| node.has_other_chain) {
         let help = "check its URL with `tintype remote list`, and its genesis.json";
@@ -166,7 +173,15 @@ fn help_for_difference(selection: &Selection, roots: &Roots) -> String {
         return VERIFY_CHAIN.into();
     }
     let verdicts = roots.verdicts();
-    let Some(&(wrong, _)) = verdicts.iter().find(|(_, verdict)| verdict.has_diverged()) else {
+    // With a genesis, a certificate is missing only if the nodes have pruned it.
+    let is_wrong = |verdict: &NodeVerdict| {
+        let is_outvoted = verdict
+            .result
+            .difference()
+            .is_some_and(|own| own.expected_root.is_some());
+        verdict.has_diverged() || roots.has_trust && is_outvoted
+    };
+    let Some(&(wrong, _)) = verdicts.iter().find(|(_, verdict)| is_wrong(verdict)) else {
         return "only a certificate shows who is right: set --dir to the folder with the chain's genesis.json, or pass --trust".into();
     };
     let repair = selection.repair_advice(wrong);
@@ -228,11 +243,7 @@ mod tests {
         let slow = at("oslo", "oslo", 40, "00");
         for (others, part, code) in [
             (&[][..], "only one node was asked", None),
-            (
-                &[&rome],
-                "all nodes agree with each other, without a certificate",
-                None,
-            ),
+            (&[&rome], "all nodes agree, but without a certificate", None),
             (&[&rome, &slow], "60 blocks behind", None),
             (
                 &[&rome, &dead],

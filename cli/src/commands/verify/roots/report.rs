@@ -76,7 +76,7 @@ fn footer(roots: &Roots) -> Vec<String> {
         lines.push(format!("  {root}"));
     }
     if !roots.has_trust {
-        lines.push("no certificate was checked: set --dir to the folder with the chain's genesis.json, or pass --trust".into());
+        lines.push("no certificate was checked, because --dir has no genesis.json of the chain that these nodes run".into());
     }
     if roots.verdicts().len() == 1 {
         lines.push(
