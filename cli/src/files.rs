@@ -48,3 +48,9 @@ pub fn write_output(file: &Path, bytes: &[u8]) -> Result {
         false => Ok(write_atomic(file, bytes)?),
     }
 }
+
+/// The folder for large temporary files. On many systems, `/tmp` is in memory.
+pub fn temp_dir_on_disk() -> PathBuf {
+    let chosen = std::env::var_os("TMPDIR").filter(|dir| !dir.is_empty());
+    chosen.map_or_else(|| "/var/tmp".into(), Into::into)
+}

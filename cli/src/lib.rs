@@ -79,6 +79,7 @@ pub fn main() -> ExitCode {
         Err(mut failure) => {
             let names = names::Names::of_chain(&context);
             failure.message = names.show_failure(Some(&failure.code), &failure.message);
+            nodes::circumstances::explain(&context, &mut failure);
             if !log::json::log_failure(&failure) || context.out.is_json() {
                 context.out.failure(&failure);
             }

@@ -77,7 +77,7 @@ class TypedFields(Scene):
         self.assert_has(status, last_block_transactions=2, last_block_sent_transactions=1)
         lines = text_of(program, "status --dir quiet").splitlines()
         head, row = (line.split() for line in lines if "http" in line.lower())
-        self.assertEqual(row[head.index("TXS")], "1")
+        self.assertEqual(row[head.index("TXS-IN-BLOCK")], "1")
 
     def test_deployments_and_approvals_are_decoded(self):
         code = {"program": "burner", "code_hash": hashlib.sha256(BURNER).hexdigest(), "code_bytes": len(BURNER)}

@@ -137,6 +137,16 @@ impl FromStr for SnapshotHeight {
 }
 
 impl SnapshotHeight {
+    /// The height of a snapshot whose picture does not matter. `latest` is the newest one.
+    pub fn resolve_state(self, client: &Client) -> Result<Height> {
+        if let Self::At(height) = self {
+            return Ok(height);
+        }
+        let list: api::Snapshots = client.get(paths::SNAPSHOTS)?;
+        let newest = list.snapshots.first().map(|snapshot| snapshot.height);
+        newest.ok_or_else(|| no_snapshot(client))
+    }
+
     /// The height of a snapshot to export. `latest` is the newest one with a picture.
     pub fn resolve(self, client: &Client) -> Result<Height> {
         if let Self::At(height) = self {

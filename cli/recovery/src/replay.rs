@@ -135,8 +135,16 @@ impl Recovery {
     pub fn access_warnings(&self) -> impl Iterator<Item = &'static str> {
         let kept = "the undone blocks changed members or replaced keys, and the new chain keeps \
                     these changes: going back lets no removed member in, and no old key sign";
-        let unknown = "some later blocks cannot be read. If they closed the network, removed \
-                       members or replaced keys, do that again on the new chain";
+        let unknown = match self.later_access.is_complete && self.undone.sources_end_early {
+            true => {
+                "the old chain continued after the sources were saved. If it then became private, \
+                 removed members or replaced keys, do that again on the new chain"
+            }
+            false => {
+                "some later blocks are missing or damaged. If they made the chain private, \
+                 removed members or replaced keys, do that again on the new chain"
+            }
+        };
         let is_known = self.later_access.is_complete && self.undone.complete;
         let is_unknown = !is_known && self.state.rules().controls_access;
         let all = [(self.later_access.has_changes, kept), (is_unknown, unknown)];

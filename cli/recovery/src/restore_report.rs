@@ -184,7 +184,11 @@ impl RestoreReport {
             text += &format!("the approval by {by} lapses: {change}\n");
         }
         for key in &self.public_keys {
-            text += &format!("public key of {}: {key}\n", names(&[key.address()]));
+            text += &format!(
+                "public key of {}: {}\n",
+                names(&[key.address()]),
+                key.to_bech32()
+            );
         }
         text += &format!(
             "\nNothing is known of blocks after height {}, or of transactions that the sources never saw.\n",

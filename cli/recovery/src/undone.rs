@@ -25,6 +25,10 @@ pub struct Undone {
     pub unread_blocks: u64,
     /// Whether `count` covers every block that the sources had or know of.
     pub complete: bool,
+    /// Whether all unread blocks come after the end of intact sources. An archive is such a
+    /// source, because a later block certifies its picture.
+    #[serde(skip)]
+    pub(crate) sources_end_early: bool,
 }
 
 impl Undone {
@@ -41,6 +45,10 @@ impl Undone {
         match (self.complete, self.unread_blocks) {
             (true, _) => count,
             (false, 0) => format!("{count}, or more: a source is damaged at its end"),
+            (false, unread) if self.sources_end_early => format!(
+                "{count}, or more: the old chain continued for at least {}",
+                counted(unread, "block")
+            ),
             (false, unread) => format!(
                 "{count}, or more: the sources cannot show {} of {}",
                 grouped(unread),

@@ -1,6 +1,8 @@
 //! The options, warnings and reports of the commands that read snapshots, archives and backups.
 
 pub mod completeness;
+pub mod download;
+pub mod name;
 pub mod restored;
 pub mod trust;
 

@@ -55,10 +55,11 @@ impl TrustArgs {
             if file.exists() {
                 return error.into();
             }
-            let message = format!(
-                "cannot verify the snapshot: there is no genesis.json in {}",
-                context.dir.display()
-            );
+let dir = context.dir.display();
+let message = match context.dir.exists() {
+                true => format!("cannot verify the snapshot: there is no genesis.json in {dir}"),
+                false => format!("no testnet in {dir}, so there is no genesis.json to verify a snapshot with"),
+            };
             Failure::usage(message)
                 .help("set --dir to the folder with the chain's genesis.json, --genesis to the file, or --trust to a block")
         })?;

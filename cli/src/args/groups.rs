@@ -3,15 +3,15 @@
 use clap::Command;
 
 const GROUPS: [(&str, &str); 7] = [
-    ("try it on one machine", "testnet demo bench"),
-    ("use the ledger", "keys tx query events program mirror"),
+    ("run and use a ledger", "testnet tx query keys"),
+    ("take and inspect snapshots", "snapshot picture"),
+    ("check a network", "verify status diff doctor"),
+    ("back up and recover", "backup restore migrate"),
     (
         "set up nodes",
         "init genesis invite join node signer token remote",
     ),
-    ("check a network", "status verify diff doctor"),
-    ("look at snapshots", "snapshot picture"),
-    ("back up and recover", "backup restore migrate"),
+    ("build and measure apps", "events program mirror demo bench"),
     ("set up your shell", "completions man"),
 ];
 
@@ -24,7 +24,7 @@ pub(super) fn with_grouped_commands(cli: Command) -> Command {
         .get_subcommands()
         .map(|command| command.get_name().len());
     let width = lengths.max().unwrap_or_default();
-    let mut template = String::from("{about-with-newline}\n{usage-heading} {usage}\n");
+    let mut template = String::from("{about-with-newline}\n{before-help}{usage-heading} {usage}\n");
     for (task, names) in GROUPS {
         template += &format!("\n{header}Commands to {task}:{header:#}\n");
         for name in names.split(' ') {

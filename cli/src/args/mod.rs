@@ -6,6 +6,7 @@ mod hyphens;
 mod numbers;
 mod suggestions;
 
+pub use crate::testnet::DEFAULT_DIR;
 use crate::{
     commands::Command,
     failure::{Exit, Failure},
@@ -27,17 +28,19 @@ use std::{
 /// Help heading of the options that every command accepts.
 const GLOBAL_OPTIONS: &str = "Global options";
 
-/// The testnet's folder if neither `--dir` nor `TINTYPE_DIR` is given.
-pub const DEFAULT_DIR: &str = "./testnet";
-
-/// Shown below the list of commands in `tintype --help`.
+/// The README's steps. They have no comments, which an interactive zsh would take for arguments.
 const FIRST_STEPS: &str = "\
-Getting started:
-  tintype testnet                        # run four validators until Ctrl-C
-  tintype tx transfer alice bob 5        # in another terminal
+Run four validators, pay, sync a fifth node from a snapshot, and compare them:
+  tintype testnet --detach
+  tintype tx transfer alice bob 5
   tintype query account bob
-  tintype testnet add                    # add a fifth node; it syncs from a snapshot
+  tintype snapshot take
+  tintype testnet add --sync snapshot
+  tintype verify roots
+  tintype testnet down";
 
+/// Shown at the end of `tintype --help`.
+const FURTHER_HELP: &str = "\
 With nodes on other hosts:
   tintype invite                         # prints a line
   tintype join LINE --dir lima           # on the new host
@@ -54,7 +57,7 @@ Exit codes: 0 success; 1 error; 2 invalid usage; 3 rejected by the ledger, or no
     name = "tintype",
     version = crate::output::version::TEXT.as_str(),
     propagate_version = true,
-    after_help = FIRST_STEPS,
+    after_help = format!("{FIRST_STEPS}\n\n{FURTHER_HELP}"),
     max_term_width = 100
 )]
 pub struct Cli {
@@ -115,13 +118,16 @@ impl Cli {
             parsed.push(text.to_owned());
             Ok::<_, Infallible>(text.to_owned())
         };
-        let command = groups::with_grouped_commands(Self::command());
+        // A man page shows only `after_help`, so the first steps move to the top here.
+        let command = groups::with_grouped_commands(Self::command())
+            .before_help(FIRST_STEPS)
+            .after_help(FURTHER_HELP);
         let mut command =
             numbers::with_grouped_digits(command).mut_arg("node", |arg| arg.value_parser(collect));
         let words = hyphens::attach_texts(words.into_iter().map(Into::into), &command);
         let matches = command
             .try_get_matches_from_mut(&words)
-            .map_err(|error| suggestions::with_nested_commands(error, &command))?;
+            .map_err(|error| suggestions::with_nested_commands(error, &command, &words))?;
         let cli = Self::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
         let mut node = std::mem::take(&mut *nodes.lock().unwrap_or_else(PoisonError::into_inner));
         // It parses those of a subcommand first, but the order is that of preference.
@@ -163,10 +169,7 @@ impl Cli {
             context.out.note(&format!("warning: {warning}"));
         }
         if !matches!(self.command, Command::Node(_) | Command::Join(_)) {
-            // On many systems, `/tmp` is in memory.
-            let on_disk = std::env::var_os("TMPDIR").filter(|dir| !dir.is_empty());
-            let on_disk = on_disk.map_or_else(|| "/var/tmp".into(), PathBuf::from);
-            settings.apply_to_process(&on_disk, end_without_scratch);
+            settings.apply_to_process(&crate::files::temp_dir_on_disk(), end_without_scratch);
         } else if settings.memory.is_some() && matches!(self.command, Command::Node(_)) {
             settings.apply_to_process(&context.dir, end_without_scratch);
         }

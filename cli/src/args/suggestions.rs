@@ -5,24 +5,66 @@ use clap::{
     builder::StyledStr,
     error::{ContextKind, ContextValue, Error, ErrorKind},
 };
+use std::ffi::OsString;
 
 const SUGGESTIONS_MAX: usize = 4;
-/// Words that other tools use, with the command that does the same here.
-const SYNONYMS: [(&str, &str); 5] = [
-    ("balance", "query account"),
-    ("balances", "query accounts"),
-    ("get", "query record"),
-    ("pay", "tx transfer"),
-    ("send", "tx transfer"),
+/// Words that other tools use: the command that they follow (if it matters), the words, and the
+/// command that does the same here.
+const SYNONYMS: &[(Option<&str>, &str, &str)] = &[
+    (Some("snapshot"), "save create new make", "snapshot take"),
+    (
+        Some("snapshot"),
+        "save dump download",
+        "snapshot export latest FILE",
+    ),
+    (Some("snapshot"), "restore load", "restore FILE --dir DIR"),
+    (
+        Some("snapshot"),
+        "restore load",
+        "snapshot import FILE NODE",
+    ),
+    (Some("snapshot"), "status info inspect get", "snapshot show"),
+    (Some("snapshot"), "check validate", "snapshot verify latest"),
+    (Some("snapshot"), "ls", "snapshot list"),
+    (Some("snapshot"), "compare", "snapshot diff"),
+    (Some("picture"), "take save create", "snapshot take"),
+    (Some("testnet"), "create init new run", "testnet"),
+    (Some("testnet"), "ls list ps", "testnet status"),
+    (Some("testnet"), "reset", "testnet --fresh"),
+    (Some("keys"), "create generate new", "keys add"),
+    (
+        None,
+        "sync statesync state-sync",
+        "testnet add --sync snapshot",
+    ),
+    (None, "sync statesync state-sync", "join LINE --dir DIR"),
+    (None, "dev devnet localnet", "testnet"),
+    (None, "balance", "query account"),
+    (None, "balances", "query accounts"),
+    (None, "get", "query record"),
+    (None, "pay send", "tx transfer"),
 ];
 
-pub(super) fn with_nested_commands(mut error: Error, cli: &Command) -> Error {
+pub(super) fn with_nested_commands(mut error: Error, cli: &Command, typed: &[OsString]) -> Error {
     let word = match error.get(ContextKind::InvalidSubcommand) {
         Some(ContextValue::String(word)) if error.kind() == ErrorKind::InvalidSubcommand => word,
         _ => return error,
     };
-    let synonyms = SYNONYMS.iter().filter(|(synonym, _)| synonym == word);
-    let mut paths: Vec<String> = synonyms.map(|(_, path)| (*path).into()).collect();
+    let before = typed
+        .iter()
+        .skip(1)
+        .take_while(|other| *other != word.as_str());
+    let typed_parent = before
+        .filter_map(|name| cli.find_subcommand(name))
+        .last()
+        .map(Command::get_name);
+    let synonyms = SYNONYMS.iter().filter(|(parent, words, _)| {
+        (parent.is_none() || *parent == typed_parent) && words.split(' ').any(|one| one == word)
+    });
+    let mut paths: Vec<String> = synonyms.map(|(.., path)| (*path).into()).collect();
+    if paths.is_empty() && cli.find_subcommand(word).is_some() {
+        paths.push(word.clone());
+    }
     for parent in cli.get_subcommands() {
         if parent.get_name() != "help" && parent.find_subcommand(word).is_some() {
             paths.push(format!("{} {word}", parent.get_name()));

@@ -240,7 +240,7 @@ impl FundedAccounts {
 
 /// The bar erases itself when it is dropped.
 fn progress_bar(context: &Context, total: usize, things: &'static str) -> ProgressBar {
-    let template = "{bar:30} {human_pos} of {human_len} {msg}, {eta} left";
+    let template = "{wide_bar} {human_pos} of {human_len} {msg}, {eta} left";
     match ProgressStyle::with_template(template) {
         Ok(style) if context.out.has_progress() => ProgressBar::new(total as u64)
             .with_style(style)

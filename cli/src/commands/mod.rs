@@ -39,7 +39,10 @@ pub mod manual {
     };
 }
 
-use crate::{failure::Result, nodes::context::Context, setup::new_node::InitArgs};
+use crate::{
+    archives::name::height_unless_file, failure::Result, nodes::context::Context,
+    setup::new_node::InitArgs,
+};
 use backup::BackupArgs;
 use bench::BenchArgs;
 use clap::Subcommand;
@@ -191,7 +194,7 @@ Examples:
   tintype snapshot export latest backups --every 1000 --keep 10  # a file every 1000 blocks
   tintype snapshot export 100 s3://backups/tintype   # uploads only missing chunks
   tintype snapshot verify s3://backups/tintype@100   # without @HEIGHT, the newest
-  tintype snapshot diff 100 200")]
+  tintype snapshot diff 100 latest")]
     Snapshot(SnapshotCommand),
     /// Show the pending transactions of the whole network at a snapshot height
     #[command(subcommand)]
@@ -346,9 +349,12 @@ impl Command {
     }
 
     /// Whether the command works on files alone, so that `--node` would mislead.
-    const fn ignores_node(&self) -> bool {
+    fn ignores_node(&self) -> bool {
         if let Self::Program(command) = self {
             return command.works_on_files();
+        }
+        if let Self::Snapshot(SnapshotCommand::Import { from, .. }) = self {
+            return height_unless_file(from).is_none();
         }
         matches!(
             self,
@@ -362,7 +368,6 @@ impl Command {
                 | Self::Signer(_)
                 | Self::Doctor
                 | Self::Verify(VerifyCommand::Ledger { .. })
-                | Self::Snapshot(SnapshotCommand::Import { .. })
         )
     }
 }
@@ -386,7 +391,7 @@ pub fn run(context: &Context, command: Command, program: fn() -> clap::Command) 
         Command::Keys(command) => keys::run(context, &command),
         Command::Snapshot(command) => snapshot::run(context, &command),
         Command::Picture(command) => picture::run(context, &command),
-        Command::Restore(args) => restore::run(context, &args),
+        Command::Restore(args) => restore::run(context, *args),
         Command::Backup(args) => backup::run(context, &args),
         Command::Mirror(args) => mirror::run(context, &args),
         Command::Migrate(args) => migrate::run(context, &args),

@@ -226,6 +226,13 @@ impl Names {
         if self.own_name().as_deref() == Some(text) {
             return Ok(own_file);
         }
+        if !self.dir().exists() {
+            let (name, dir) = (concealed(name), self.dir().display());
+            let message = format!("no key named {name:?}: there is no testnet in {dir}");
+            return Err(Failure::not_found(message).help(
+                "create a testnet with `tintype testnet`, set --dir to the folder with your keys, or create a key with `tintype keys add NAME`",
+            ));
+        }
         let known = self.client_keys()?;
         let help = if let Some(help) = other_case(name, &known) {
             help

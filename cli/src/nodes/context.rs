@@ -4,9 +4,9 @@
 pub use crate::nodes::{best_client, running_client};
 use crate::{
     failure::{Failure, Result},
-    nodes::{KnownNode, Selection, local_nodes},
+    nodes::{KnownNode, Selection, local_nodes, remedies::quoted_path},
     output::Output,
-    testnet::{Member, Testnet},
+    testnet::{DEFAULT_DIR, Member, Testnet},
 };
 use client::{Client, from_nodes_in_order};
 use ledger::units::Height;
@@ -36,6 +36,15 @@ impl Context {
         let message = format!("{} is a file, not a folder", self.dir.display());
         Err(Failure::failed("not_a_testnet", message)
             .help("set --dir or TINTYPE_DIR to the folder of a testnet or a node"))
+    }
+
+    /// What a suggested command needs to use the same folder: ` --dir DIR`, or nothing.
+    pub fn dir_option(&self) -> String {
+        let implied = std::env::var_os("TINTYPE_DIR").unwrap_or_else(|| DEFAULT_DIR.into());
+        match self.dir == Path::new(&implied) {
+            true => String::new(),
+            false => format!(" --dir {}", quoted_path(&self.dir)),
+        }
     }
 
     /// The default name of a node in `dir`.
@@ -155,7 +164,10 @@ impl Context {
             return Ok(dir);
         }
         let Some(node) = node else {
-            let message = format!("no node given, and {} is not one", self.dir.display());
+            let message = format!(
+                "no node is named, and {} is not the folder of a node",
+                self.dir.display()
+            );
             return Err(Failure::usage(message).help("add the name or the folder of a node"));
         };
         let named = Selection::of(&self.dir, &[node.to_owned()])?.nodes;

@@ -12,6 +12,7 @@
 
 pub mod agreement;
 mod choice;
+pub(crate) mod circumstances;
 pub mod context;
 pub mod credentials;
 #[cfg(test)]

@@ -135,8 +135,8 @@ fn the_figure_of_absence_is_that_of_a_validator_that_gets_blocks() {
     };
     let old = client("old", true, &[]);
     let cut_off = reporting("cut-off", "votes", Some(30));
-    let observer = reporting("observer", "reports", None);
-    let all = poll(&[&old, &cut_off, &observer, &reporting("rome", "votes", None)]);
+    let follower = reporting("follower", "reports", None);
+    let all = poll(&[&old, &cut_off, &follower, &reporting("rome", "votes", None)]);
     assert_eq!(all["reported_by"], "rome", "{all}");
     assert_eq!(all["fault_tolerance"]["spare_validators"], 1, "{all}");
     let unknown = poll(&[&old]);

@@ -27,7 +27,7 @@ impl Observer for Output {
         }
         // A bar erases itself when it is dropped.
         let bar = ProgressBar::new(bytes);
-        let template = "{bar:30} {bytes} of {total_bytes}, {bytes_per_sec}, {eta} left";
+        let template = "{wide_bar} {bytes} of {total_bytes}, {bytes_per_sec}, {eta} left";
         if let Ok(style) = ProgressStyle::with_template(template) {
             bar.set_style(style);
         }

@@ -11,7 +11,7 @@ pub fn progress_bar(out: Output) -> ProgressBar {
     }
     // A bar of length 0 would look complete from the start.
     let bar = ProgressBar::new(1);
-    if let Ok(style) = ProgressStyle::with_template("{msg} [{bar:30}] {eta}") {
+    if let Ok(style) = ProgressStyle::with_template("{wide_msg} [{bar:10}] {eta:>3}") {
         bar.set_style(style);
     }
     bar
@@ -42,12 +42,9 @@ impl Progress {
                 let done = sync.bytes_done;
                 let total = sync.bytes_total;
                 let text = format!(
-                    "{name}: {} sync to height {}, {}/{} chunks ({}/{}, {}/s) from {} peers",
-                    sync.mode,
-                    sync.height,
+                    "{name}: {}/{} chunks of {}, {}/s from {} peers",
                     sync.chunks_done,
                     sync.chunks_total,
-                    HumanBytes(done),
                     HumanBytes(total),
                     HumanBytes(sync.bytes_per_second),
                     sync.peers

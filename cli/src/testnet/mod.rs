@@ -36,6 +36,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+/// The testnet's folder if neither `--dir` nor `TINTYPE_DIR` is given.
+pub const DEFAULT_DIR: &str = "./testnet";
 const STAGING: &str = ".new";
 /// Where a migration keeps the original files.
 pub const ORIGINALS: &str = "protocol-2";

@@ -98,7 +98,7 @@ pub struct AbsentValidator {
     pub public_key: PublicKey,
     #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub power: Power,
-    /// The height of its last vote; null if none was seen since the observer started.
+    /// The height of its last vote; null if none was seen since the reporting node started.
     #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub last_vote_height: Option<Height>,
     /// The first height at which its vote was missed.

@@ -64,7 +64,7 @@ pub struct ConnectedPeer {
 }
 
 impl ConnectedPeer {
-    /// An inbound non-validator of an unknown version.
+    /// An inbound follower of an unknown version.
     pub fn new(public_key: PublicKey, address: String) -> Self {
         Self {
             public_key,

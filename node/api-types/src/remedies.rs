@@ -183,7 +183,7 @@ impl RemedyKind {
                 "Restart the node with the validator's new key, and do not readmit the old one. A \
                  removed validator that should still read the chain joins again with a new key"
             }
-            Self::Heal => "End the partition and the limits on the testnet's links",
+            Self::Heal => "Remove the faults that were injected into the testnet's links",
             Self::SwitchFolder => {
                 "Keep this node stopped, and run the folder of the restored chain instead. If you \
                  have abandoned that chain, start this node once with --resume-replaced"

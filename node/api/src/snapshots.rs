@@ -31,7 +31,7 @@ pub(super) fn show(node: &dyn NodeView, call: &Call) -> ApiResult<types::Snapsho
     let (height, NoQuery {}) = call.at_height()?;
     let all = node.snapshots().snapshots;
     let Some(snapshot) = all.iter().find(|s| s.height == height) else {
-        let help = "see /v1/snapshots for the available heights";
+        let help = "`tintype snapshot list` and /v1/snapshots show the available heights";
         let message = format!("this node has no snapshot of height {height}");
         return Err(ApiError::not_found(message, help));
     };

@@ -139,7 +139,7 @@ fn output_without_json_is_a_table_or_a_two_line_error() {
     };
     assert!(tolerance.starts_with("fault tolerance: "), "{tolerance}");
     let columns: Vec<&str> = header.split_whitespace().collect();
-    let expected = "NODE STATE HTTP PEERS HEIGHT TXS STATE-ROOT SNAPSHOT AGREEMENT";
+    let expected = "NODE STATE HTTP PEERS HEIGHT TXS-IN-BLOCK STATE-ROOT SNAPSHOT AGREEMENT";
     assert_eq!(columns.join(" "), expected);
     assert!(
         node0.starts_with("node0  running  http://127.0.0.1:"),

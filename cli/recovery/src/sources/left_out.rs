@@ -104,6 +104,9 @@ impl Sources {
         undone.blocks = end.max(known).max(stored.unwrap_or_default()).0 - last.0;
         undone.unread_blocks = undone.blocks - read;
         undone.complete = undone.unread_blocks == 0 && !self.left_out.has_unknown_end;
+        let expected_end = end.max(self.reached).max(stored.unwrap_or_default());
+        let is_intact = read == expected_end.0 - last.0 && !self.left_out.has_unknown_end;
+        undone.sources_end_early = is_intact && undone.unread_blocks > 0;
         Ok(undone)
     }
 

@@ -1,7 +1,7 @@
 //! `tintype picture check`: checks the picture in an archive, without a node.
 
 use crate::{
-    archives::{completeness::CompletenessArgs, trust::TrustArgs},
+    archives::{completeness::CompletenessArgs, download::NamedArchive, trust::TrustArgs},
     failure::{Exit, Failure, Result},
     names::Names,
     nodes::context::Context,
@@ -56,10 +56,11 @@ pub(super) fn run(
         needs_picture: true,
         ..trust.for_recovery(context)?
     };
-    let recovery = recover(&[file.to_owned()], &options, None)?;
+    let named = NamedArchive::get(context, file, || trust.resolve(context))?;
+    let recovery = recover(std::slice::from_ref(&named.location), &options, None)?;
     let (trust, supply, found) = (recovery.trust, recovery.supply, recovery.completeness);
     if found.lacks_picture {
-        return Err(no_picture(file).into());
+        return Err(no_picture(named.origin().unwrap_or(file)).into());
     }
     let (unknown, supply_after) = (found.unknown.len() as u64, recovery.state.supply());
     let supply_at_genesis = supply_at_genesis(&trust)?;

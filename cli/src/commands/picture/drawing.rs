@@ -3,7 +3,7 @@
 //! The squares in a circle waited there. Those between two circles were accepted by one node and had not reached the other. Each node has
 //! a color, which its transactions keep on their way. The drawing follows the viewer's light or dark theme.
 
-use super::{ShownFlight, ShownPicture};
+use super::shown::{ShownFlight, ShownPicture};
 use crate::output::table::grouped;
 use std::{
     f64::consts::{PI, TAU},
@@ -273,7 +273,7 @@ fn escaped(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::picture::ShownPart;
+    use crate::commands::picture::shown::ShownPart;
     use ledger::units::Height;
 
     fn picture(nodes: usize, waiting: u64) -> ShownPicture {
@@ -296,6 +296,7 @@ mod tests {
                 transactions: vec!["id".into(); 2],
             }],
             verified: true,
+            transactions: std::collections::BTreeMap::new(),
         }
     }
 

@@ -4,36 +4,30 @@ mod check;
 mod diff;
 mod drawing;
 mod list;
+mod shown;
 
 use crate::{
-    archives::{completeness::CompletenessArgs, trust::TrustArgs},
+    archives::{completeness::CompletenessArgs, name::SnapshotName, trust::TrustArgs},
     failure::Result,
     files::write_output,
     names::{Names, short_address},
     nodes::{context::Context, proofs::trusting_checker, saved_proof::add_trust_path},
-    output::table::{counted, fields, grouped, table},
 };
 use clap::{Args, Subcommand};
 use client::{
     Client, ProofChecker, WaitingProof, api, get_complete_picture, get_picture_transactions,
     get_pictures, waiting_by_prefix,
 };
-use ledger::{
-    hash::{Address, StateRoot},
-    light::Checkpoint,
-    picture::{InFlight, TxIdPrefix},
-    units::Height,
-};
-use serde::Serialize;
+use ledger::{hash::Address, light::Checkpoint, picture::TxIdPrefix, units::Height};
+use recovery::{loaded_archive::no_picture, node_snapshot::SnapshotHeight, stored::StoredSnapshot};
+use shown::ShownPicture;
 use std::{
     collections::BTreeSet,
     path::{Path, PathBuf},
 };
 
-/// The most nodes that a line names as sources of transactions in flight.
-const SOURCES_MAX: usize = 3;
-/// The most waiting transactions that the text lists.
-const IDS_MAX: usize = 10;
+/// A node sends all transactions of a picture at once. Above this number, the text has only ids.
+const FETCHED_MAX: usize = 20_000;
 
 #[derive(Clone, Copy, Debug, Args)]
 pub struct TrustedBlockArgs {
@@ -48,8 +42,9 @@ pub enum PictureCommand {
     List(TrustedBlockArgs),
     /// Show which transactions waited where, and which were in flight
     Show {
-        /// A snapshot height [default: the newest picture]
-        height: Option<u64>,
+        /// A snapshot's height, `latest`, or an exported file
+        #[arg(value_name = "SNAPSHOT", default_value = "latest")]
+        height: SnapshotName,
         /// Also draw the picture, and write the drawing to this file
         #[arg(long, value_name = "FILE")]
         svg: Option<PathBuf>,
@@ -58,10 +53,10 @@ pub enum PictureCommand {
     },
     /// Show what became of the transactions that were pending at an earlier height
     Diff {
-        /// A snapshot height
-        from: u64,
-        /// A later snapshot height
-        to: u64,
+        /// A snapshot's height, `latest`, or an exported file
+        from: SnapshotName,
+        /// A later snapshot
+        to: SnapshotName,
         #[command(flatten)]
         trust: TrustedBlockArgs,
     },
@@ -73,14 +68,16 @@ pub enum PictureCommand {
         /// The first 8 or more digits of the transaction's id
         #[arg(value_name = "TX")]
         transaction: String,
-        /// A snapshot height
-        height: u64,
+        /// A snapshot's height, `latest`, or an exported file
+        #[arg(value_name = "SNAPSHOT")]
+        height: SnapshotName,
         #[command(flatten)]
         trust: TrustedBlockArgs,
     },
     /// Check the picture in an archive offline, and show what its transactions will do
     Check {
-        /// File written by `tintype snapshot export`
+        /// File written by `tintype snapshot export`, or a height or `latest` on a node
+        #[arg(value_name = "SNAPSHOT")]
         file: String,
         #[command(flatten)]
         trust: TrustArgs,
@@ -102,18 +99,32 @@ pub fn run(context: &Context, command: &PictureCommand) -> Result {
         PictureCommand::List(trust) => read(trust, &|client, checker| {
             list::run(context, client, checker)
         }),
+        PictureCommand::Show {
+            height: SnapshotName::Stored(location),
+            svg,
+            trust,
+        } => print(
+            context,
+            &stored_picture(context, location, *trust)?,
+            svg.as_deref(),
+            &Names::of(&context.dir),
+        ),
         PictureCommand::Show { height, svg, trust } => read(trust, &|client, checker| {
-            show(context, client, checker, *height, svg.as_deref())
+            let height = height_of(context, checker, height, *trust)?;
+            show(context, client, checker, height, svg.as_deref())
         }),
         PictureCommand::Diff { from, to, trust } => read(trust, &|client, checker| {
-            diff::run(context, client, checker, [*from, *to])
+            let from = height_of(context, checker, from, *trust)?;
+            let to = height_of(context, checker, to, *trust)?;
+            diff::run(context, client, checker, [from.0, to.0])
         }),
         PictureCommand::Prove {
             transaction,
             height,
             trust,
         } => read(trust, &|client, checker| {
-            let proof = WaitingProof::get(checker, client, transaction, Height(*height))?;
+            let height = height_of(context, checker, height, *trust)?;
+            let proof = WaitingProof::get(checker, client, transaction, height)?;
             let is_from_genesis = proof.verify(checker)? && trust.trust.is_none();
             let mut document = serde_json::json!(proof);
             if context.out.is_json() {
@@ -121,7 +132,7 @@ pub fn run(context: &Context, command: &PictureCommand) -> Result {
             }
             context
                 .out
-                .result(&document, || proof_text(context, &proof, *height));
+                .result(&document, || proof_text(context, &proof, height));
             Ok(())
         }),
         PictureCommand::Check {
@@ -132,7 +143,66 @@ pub fn run(context: &Context, command: &PictureCommand) -> Result {
     }
 }
 
-fn proof_text(context: &Context, proof: &WaitingProof, height: u64) -> String {
+fn height_of(
+    context: &Context,
+    checker: &ProofChecker<'_>,
+    name: &SnapshotName,
+    trust: TrustedBlockArgs,
+) -> Result<Height> {
+    Ok(match name {
+        SnapshotName::OnNode(SnapshotHeight::At(height)) => *height,
+        SnapshotName::OnNode(SnapshotHeight::Latest) => {
+            get_pictures(checker)?.0.pictures.newest.height
+        }
+        SnapshotName::Stored(location) => {
+            open_stored(context, location, trust)?.manifest().height()
+        }
+    })
+}
+
+fn open_stored(
+    context: &Context,
+    location: &str,
+    trust: TrustedBlockArgs,
+) -> Result<StoredSnapshot> {
+    let trust = TrustArgs {
+        trust: Vec::from_iter(trust.trust),
+        genesis: None,
+    };
+    let trust = trust.resolve(context).map_err(|failure| {
+        failure.help("set --dir to the folder with the chain's genesis.json, or --trust to a block")
+    })?;
+    Ok(StoredSnapshot::open(location, &trust)?)
+}
+
+fn stored_picture(
+    context: &Context,
+    location: &str,
+    trust: TrustedBlockArgs,
+) -> Result<ShownPicture> {
+    let mut stored = open_stored(context, location, trust)?;
+    // The picture follows the chunks.
+    stored.for_each_chunk(&mut |_| Ok(()))?;
+    let verified = stored
+        .supplement()?
+        .ok_or_else(|| no_picture(location))?
+        .picture;
+    let mut picture = api::Picture::new(verified.picture, &verified.parts, Vec::new());
+    picture
+        .waiting
+        .extend(verified.transactions.iter().map(|one| one.id()));
+    picture.waiting.sort_unstable();
+    picture.waiting.dedup();
+    let root = Some(stored.manifest().root());
+    let mut shown = ShownPicture::new(&picture, root, true, &Names::of(&context.dir));
+    shown
+        .waiting
+        .extend(verified.unknown_prefixes.iter().map(ToString::to_string));
+    shown.add_transactions(verified.transactions.iter().map(|one| one.signed()));
+    Ok(shown)
+}
+
+fn proof_text(context: &Context, proof: &WaitingProof, height: Height) -> String {
     let names = Names::of(&context.dir);
     let nodes: Vec<String> = proof.waited_with.iter().map(|n| name(&names, n)).collect();
     let (id, nodes) = (proof.transaction, nodes.join(", "));
@@ -145,13 +215,9 @@ fn show(
     context: &Context,
     client: &Client,
     checker: &ProofChecker<'_>,
-    height: Option<u64>,
+    height: Height,
     svg: Option<&Path>,
 ) -> Result {
-    let height = match height {
-        Some(height) => Height(height),
-        None => get_pictures(checker)?.0.pictures.newest.height,
-    };
     let (mut picture, verified, open_until) = get_complete_picture(checker, client, height)?;
     let prefixes = complete_ids(client, &mut picture)?;
     let root = checker.certified_root(height);
@@ -160,10 +226,22 @@ fn show(
     shown
         .waiting
         .extend(prefixes.iter().map(ToString::to_string));
-    if let Some(file) = svg {
-        write_output(file, drawing::draw(&shown).as_bytes())?;
+    if !context.out.is_json() && (1..=FETCHED_MAX).contains(&shown.waiting.len()) {
+        shown.add_transactions(&get_picture_transactions(client, height).unwrap_or_default());
     }
-    context.out.result(&shown, || shown.text());
+    print(
+        context,
+        &shown,
+        svg,
+        &Names::of_chain(context).asking(client),
+    )
+}
+
+fn print(context: &Context, shown: &ShownPicture, svg: Option<&Path>, names: &Names) -> Result {
+    if let Some(file) = svg {
+        write_output(file, drawing::draw(shown).as_bytes())?;
+    }
+    context.out.result(shown, || shown.text(names));
     Ok(())
 }
 
@@ -200,139 +278,4 @@ fn short_name(name: &str) -> String {
 fn short_names<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
     let names = names.into_iter().map(|name| short_name(name));
     names.collect::<Vec<_>>().join(", ")
-}
-
-/// A picture with names instead of addresses.
-#[derive(Debug, Serialize)]
-struct ShownPicture {
-    height: Height,
-    /// The certified state root of the height. `None` if the node has no header for it.
-    root: Option<StateRoot>,
-    complete: bool,
-    /// The last height whose block may contain the missing reports. `None` if the picture is closed.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    open_until: Option<Height>,
-    missing: Vec<String>,
-    waiting: Vec<String>,
-    parts: Vec<ShownPart>,
-    in_flight: Vec<ShownFlight>,
-    verified: bool,
-}
-
-#[derive(Debug, Serialize)]
-struct ShownPart {
-    node: String,
-    waiting: u64,
-    /// Those that its own clients had submitted.
-    from_clients: u64,
-}
-
-#[derive(Debug, Serialize)]
-struct ShownFlight {
-    from: String,
-    to: String,
-    transactions: Vec<String>,
-}
-
-impl ShownPicture {
-    fn new(picture: &api::Picture, root: Option<StateRoot>, verified: bool, names: &Names) -> Self {
-        let name = |address: &Address| name(names, address);
-        let ids = |ids: &[ledger::hash::TxId]| ids.iter().map(ToString::to_string).collect();
-        let part = |part: &api::NodePart| ShownPart {
-            node: name(&part.node),
-            waiting: part.waiting,
-            from_clients: part.from_clients,
-        };
-        let flight = |flight: &InFlight| ShownFlight {
-            from: name(&flight.from),
-            to: name(&flight.to),
-            transactions: ids(&flight.transactions),
-        };
-        let mut parts: Vec<ShownPart> = picture.parts.iter().map(part).collect();
-        parts.sort_by(|a, b| a.node.cmp(&b.node));
-        let mut in_flight: Vec<ShownFlight> = picture.in_flight.iter().map(flight).collect();
-        in_flight.sort_by(|a, b| (&a.from, &a.to).cmp(&(&b.from, &b.to)));
-        Self {
-            height: picture.height,
-            root,
-            complete: picture.complete,
-            open_until: None,
-            missing: picture.missing.iter().map(name).collect(),
-            waiting: ids(&picture.waiting),
-            parts,
-            in_flight,
-            verified,
-        }
-    }
-
-    fn text(&self) -> String {
-        let complete = match self.missing.as_slice() {
-            [] => "yes: all nodes have reported".to_owned(),
-            missing => {
-                let missing = short_names(missing);
-                match self.open_until {
-                    Some(height) => format!(
-                        "not yet: no report of {missing}, which can still come before the next snapshot, up to height {height} at the latest"
-                    ),
-                    None => format!("no, without {missing}"),
-                }
-            }
-        };
-        let root = self
-            .root
-            .map_or("unknown".to_owned(), |root| root.to_string());
-        let mut text = fields(&[
-            ("height", grouped(self.height.0)),
-            ("state root", root),
-            ("complete", complete),
-            ("waiting", counted(self.waiting.len() as u64, "transaction")),
-            ("verified", if self.verified { "yes" } else { "no" }.into()),
-        ]);
-        let row = |part: &ShownPart| {
-            vec![
-                short_name(&part.node),
-                grouped(part.waiting),
-                grouped(part.from_clients),
-                self.arriving_text(&part.node),
-            ]
-        };
-        let missing = |node: &String| {
-            let unknown = || "?".to_owned();
-            vec![short_name(node), unknown(), unknown(), unknown()]
-        };
-        let rows = self.parts.iter().map(row);
-        let rows: Vec<Vec<String>> = rows.chain(self.missing.iter().map(missing)).collect();
-        text.push('\n');
-        text += &table(&["NODE", "WAITING", "FROM-CLIENTS", "ARRIVING"], &rows);
-        if !self.waiting.is_empty() {
-            text.push_str("\nWAITING-TRANSACTION\n");
-        }
-        for id in self.waiting.iter().take(IDS_MAX) {
-            text.push_str(&format!("{id}\n"));
-        }
-        if self.waiting.len() > IDS_MAX {
-            let more = grouped((self.waiting.len() - IDS_MAX) as u64);
-            text.push_str(&format!("and {more} more: use --json to see all\n"));
-        }
-        text
-    }
-
-    /// What was in flight to a node, and from where. Many sources are only counted, so that the line fits a terminal.
-    fn arriving_text(&self, node: &str) -> String {
-        let arriving = self.in_flight.iter().filter(|flight| flight.to == node);
-        let arriving: Vec<&ShownFlight> = arriving.collect();
-        let count = |flight: &ShownFlight| flight.transactions.len() as u64;
-        if arriving.len() > SOURCES_MAX {
-            let total = arriving.iter().map(|flight| count(flight)).sum();
-            return format!("{} from {} nodes", grouped(total), arriving.len());
-        }
-        let one = |flight: &&ShownFlight| {
-            format!(
-                "{} from {}",
-                grouped(count(flight)),
-                short_name(&flight.from)
-            )
-        };
-        arriving.iter().map(one).collect::<Vec<_>>().join(", ")
-    }
 }

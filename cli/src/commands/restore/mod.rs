@@ -6,6 +6,7 @@ mod host;
 use crate::{
     archives::{
         completeness::CompletenessArgs,
+        download::NamedArchive,
         restored::{print, warn},
         trust::TrustArgs,
     },
@@ -14,7 +15,7 @@ use crate::{
     nodes::context::Context,
     setup::first_block::start_in_background,
     testnet::{
-        Testnet,
+        DEFAULT_DIR, Testnet,
         create::{Plan, SuccessorPlan, VALIDATORS_MAX, create_successor, make_dir},
     },
 };
@@ -37,7 +38,7 @@ use std::path::{Path, PathBuf};
 #[derive(Debug, Args)]
 #[command(mut_arg("genesis", |arg| arg.help("Verify the sources with this genesis of the old network [default: only check that they are consistent]")))]
 pub struct RestoreArgs {
-    /// Archive, backup, s3://BUCKET/PREFIX[@HEIGHT], or folder of a node or a testnet. Their data is not changed
+    /// Archive, backup, s3://BUCKET/PREFIX[@HEIGHT], or folder of a node or a testnet. Their data is not changed. A height or `latest` is a snapshot of ./testnet
     #[arg(value_name = "SOURCE", required = true)]
     pub from: Vec<String>,
     /// Restore the state after this block [default: the last one]
@@ -82,7 +83,21 @@ pub enum KeepOrDrop {
     Drop,
 }
 
-pub fn run(context: &Context, args: &RestoreArgs) -> Result {
+pub fn run(context: &Context, mut args: RestoreArgs) -> Result {
+    let named = args
+        .from
+        .iter()
+        .map(|text| NamedArchive::for_new_network(context, text));
+    let archives: Vec<NamedArchive> = named.collect::<Result<_>>()?;
+    args.from = archives.iter().map(|one| one.location.clone()).collect();
+    if archives.iter().any(|one| one.origin().is_some()) && args.trust.trust.is_empty() {
+        let genesis = Testnet::at(Path::new(DEFAULT_DIR)).genesis_file();
+        args.trust.genesis.get_or_insert(genesis);
+    }
+    restore(context, &args)
+}
+
+fn restore(context: &Context, args: &RestoreArgs) -> Result {
     if let Some(label) = &args.host.label {
         return host::run(context, args, label);
     }

@@ -1,7 +1,7 @@
-//! `snapshot verify` and `import`: reads snapshots from files and object stores.
+//! `snapshot verify` and `import`: reads snapshots from files, object stores and nodes.
 
 use crate::{
-    archives::{completeness::CompletenessArgs, trust::TrustArgs},
+    archives::{completeness::CompletenessArgs, download::NamedArchive, trust::TrustArgs},
     failure::{Exit, Failure, Result},
     nodes::context::Context,
     testnet::Testnet,
@@ -18,7 +18,7 @@ use recovery::{
 };
 use snapshot::store::Store;
 
-/// Verifies a snapshot completely, without a node.
+/// Verifies a snapshot completely. A file needs no node.
 ///
 /// # Errors
 /// Exit code 4 with the first error.
@@ -29,7 +29,8 @@ pub fn verify(
     completeness: CompletenessArgs,
 ) -> Result {
     let trust = trust.resolve(context)?;
-    let mut stored = StoredSnapshot::open(from, &trust)?;
+    let named = NamedArchive::get(context, from, || Ok(trust.clone()))?;
+    let mut stored = StoredSnapshot::open(&named.location, &trust)?;
     let advance = context.out.progress(stored.manifest().totals().bytes);
     let bytes = stored.for_each_chunk(&mut |chunk| {
         advance(chunk.chunk.subtree().totals().bytes);
@@ -42,8 +43,12 @@ pub fn verify(
     }
     let found = Completeness::of(stored.manifest().header(), supplement.as_ref());
     let complete = completeness.check(context, &found)?;
-    let report = ArchiveReport::of(stored.name(), stored.manifest(), bytes)
-        .with_picture(supplement.as_ref(), complete);
+    let report = ArchiveReport::of(
+        named.origin().unwrap_or(stored.name()),
+        stored.manifest(),
+        bytes,
+    )
+    .with_picture(supplement.as_ref(), complete);
     context.out.result(&report, || report.text(VALID));
     Ok(())
 }
@@ -69,7 +74,8 @@ pub fn import(
         Some(block) => Trust::Blocks(block, Vec::new()),
         None => Trust::Genesis(Box::new(genesis.into())),
     };
-    let mut stored = StoredSnapshot::open(from, &trust)?;
+    let named = NamedArchive::get(context, from, || Ok(trust.clone()))?;
+    let mut stored = StoredSnapshot::open(&named.location, &trust)?;
     if stored.manifest().header().chain != chain {
         let message = format!(
             "{} is from chain {}, but the node in {} is on chain {chain}",
@@ -96,11 +102,11 @@ pub fn import(
         let _ = store.sweep();
     }
     // The imported bytes end with the chunks.
-    let file = std::fs::metadata(from)
+    let file = std::fs::metadata(&named.location)
         .ok()
         .filter(std::fs::Metadata::is_file);
     let report = ArchiveReport::of(
-        stored.name(),
+        named.origin().unwrap_or(stored.name()),
         stored.manifest(),
         file.map_or(imported?, |file| file.len()),
     );

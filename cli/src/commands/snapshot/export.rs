@@ -1,8 +1,7 @@
 //! `snapshot export`: copies a node's snapshot to a file or an object store, with the picture of its height.
 
-use super::source::open_on_any_node;
 use crate::{
-    archives::{completeness::CompletenessArgs, trust::TrustArgs},
+    archives::{completeness::CompletenessArgs, download::open_on_any_node, trust::TrustArgs},
     failure::{Failure, Result},
     nodes::context::Context,
 };
@@ -73,7 +72,7 @@ pub fn run(context: &Context, args: &ExportArgs) -> Result {
         };
         return Ok(backup.follow_snapshots(args.height)?);
     }
-    let mut snapshot = open_on_any_node(context, args.height, &trust)?;
+    let mut snapshot = open_on_any_node(context, |node| args.height.resolve(node), &trust)?;
     let height = snapshot.manifest.height();
     if place.height().is_some_and(|named| named != height) {
         let url = place.name_at(height);

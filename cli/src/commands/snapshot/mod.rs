@@ -13,6 +13,7 @@ pub use crate::{
 };
 
 use crate::{
+    archives::name::SnapshotName,
     failure::{Exit, Failure, Result},
     names::{DEFAULT_SENDER, Names},
     nodes::{
@@ -33,7 +34,8 @@ use ledger::{
     units::Height,
 };
 use recovery::{
-    node_snapshot::{SnapshotHeight, no_snapshot},
+    node_snapshot::SnapshotHeight,
+    stored::StoredSnapshot,
     trust::{Trust, newer_snapshot},
 };
 use serde::Serialize;
@@ -56,9 +58,9 @@ pub enum SnapshotCommand {
     List,
     /// Show a snapshot and its chunks
     Show {
-        /// Height of the snapshot, or `latest`
-        #[arg(default_value = "latest")]
-        height: SnapshotHeight,
+        /// A height, `latest`, a file, or s3://BUCKET/PREFIX[@HEIGHT]
+        #[arg(value_name = "SNAPSHOT", default_value = "latest")]
+        height: SnapshotName,
         #[command(flatten)]
         trust: TrustArgs,
     },
@@ -80,8 +82,8 @@ pub enum SnapshotCommand {
     /// Import a snapshot into a stopped node
     #[command(after_help = S3_HELP)]
     Import {
-        /// File, or s3://BUCKET/PREFIX[@HEIGHT]
-        #[arg(value_name = "FILE|URL")]
+        /// A height, `latest`, a file, or s3://BUCKET/PREFIX[@HEIGHT]
+        #[arg(value_name = "SNAPSHOT")]
         from: String,
         /// Name or folder of the node [default: the folder set with --dir]
         into: Option<String>,
@@ -89,11 +91,11 @@ pub enum SnapshotCommand {
         #[arg(long, value_name = "HEIGHT:HASH")]
         trust: Option<Checkpoint>,
     },
-    /// Verify a snapshot in a file or an object store, without a node
+    /// Verify a snapshot and its picture. A file or an object store needs no node
     #[command(after_help = S3_HELP)]
     Verify {
-        /// File, or s3://BUCKET/PREFIX[@HEIGHT]
-        #[arg(value_name = "FILE|URL")]
+        /// A height, `latest`, a file, or s3://BUCKET/PREFIX[@HEIGHT]
+        #[arg(value_name = "SNAPSHOT")]
         from: String,
         #[command(flatten)]
         trust: TrustArgs,
@@ -103,7 +105,7 @@ pub enum SnapshotCommand {
     /// Show the entries in which two snapshots differ
     #[command(after_help = S3_HELP)]
     Diff {
-        /// Older snapshot: a height on a node, a file, or s3://BUCKET/PREFIX[@HEIGHT]
+        /// Older snapshot: a height, `latest`, a file, or s3://BUCKET/PREFIX[@HEIGHT]
         left: String,
         /// Newer snapshot
         right: String,
@@ -135,9 +137,12 @@ pub fn run(context: &Context, command: &SnapshotCommand) -> Result {
                 take_with_default_key(context).unwrap_or_else(|| take_locally(context, None, true))
             }
         },
-        SnapshotCommand::Show { height, trust } => {
-            context.read(|client| show(context, client, *height, trust))
-        }
+        SnapshotCommand::Show { height, trust } => match height {
+            SnapshotName::OnNode(height) => {
+                context.read(|client| show(context, client, *height, trust))
+            }
+            SnapshotName::Stored(location) => show_stored(context, location, trust),
+        },
         SnapshotCommand::List => {
             let list: api::Snapshots = context
                 .only_client("snapshot list")?
@@ -168,7 +173,9 @@ fn take_on_all_nodes(context: &Context, from: &str) -> Result {
     let sent = sender.send(&key, &[Operation::TakeSnapshot], options);
     let answer = sent.map_err(|error| match &*error.code {
         // The chain may stand still.
-        "timeout" => error.help("take one of a single node's latest state with --local"),
+        "timeout" => {
+            error.help("with --local, a single node takes a snapshot even if the chain is stalled")
+        }
         _ => error,
     })?;
     let requested_at = answer.height.unwrap_or_default();
@@ -178,17 +185,28 @@ fn take_on_all_nodes(context: &Context, from: &str) -> Result {
 }
 
 fn show(context: &Context, client: &Client, height: SnapshotHeight, trust: &TrustArgs) -> Result {
-    let height = match height {
-        SnapshotHeight::At(height) => height,
-        SnapshotHeight::Latest => {
-            let list: api::Snapshots = client.get(paths::SNAPSHOTS)?;
-            let newest = list.snapshots.first().map(|snapshot| snapshot.height);
-            newest.ok_or_else(|| no_snapshot(client))?
-        }
-    };
+    let height = height.resolve_state(client)?;
     let answer: api::SnapshotDetail = client.get(&paths::snapshot(&height))?;
     let trust = trust.given()?.or_else(|| trust.resolve(context).ok());
     let report = CheckedSnapshot::of(trust, client, &answer)?;
+    context.out.result(&report, || report.text());
+    Ok(())
+}
+
+fn show_stored(context: &Context, location: &str, trust: &TrustArgs) -> Result {
+    let mut stored = StoredSnapshot::open(location, &trust.resolve(context)?)?;
+    let stored_bytes = stored.for_each_chunk(&mut |_| Ok(()))?;
+    let manifest = stored.manifest();
+    let report = CheckedSnapshot {
+        height: manifest.height(),
+        root: manifest.root(),
+        manifest: manifest.id().0,
+        entries: manifest.totals().entries,
+        chunks: manifest.chunks().iter().map(Chunk::of).collect(),
+        bytes: manifest.totals().bytes,
+        new_bytes: stored_bytes,
+        verified: true,
+    };
     context.out.result(&report, || report.text());
     Ok(())
 }

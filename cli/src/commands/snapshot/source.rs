@@ -1,11 +1,11 @@
 //! Reads snapshots from a node, a file or an object store. Manifests and chunks are verified.
 
 use crate::{
+    archives::{download::open_on_any_node, name::height_unless_file},
     failure::{Failure, Result},
     nodes::context::Context,
 };
-use client::from_nodes_in_order;
-use ledger::{light::HeaderPath, state::tree::Part, units::Height};
+use ledger::{state::tree::Part, units::Height};
 use recovery::{
     node_snapshot::{NodeSnapshot, SnapshotHeight},
     objects::BucketSnapshot,
@@ -25,10 +25,12 @@ pub enum SnapshotSource {
 }
 
 impl SnapshotSource {
-    /// Opens a height on a node, a file or an S3 URL.
+    /// Opens a height or `latest` on a node, a file or an S3 URL. A number is always a height.
     pub fn open(context: &Context, text: &str, trust: &Trust) -> Result<Self> {
-        if let Ok(height) = ledger::text::parse_number(text) {
-            let snapshot = open_on_any_node(context, SnapshotHeight::At(Height(height)), trust)?;
+        let number = ledger::text::parse_number(text).ok();
+        let height = number.map(|number| SnapshotHeight::At(Height(number)));
+        if let Some(height) = height.or_else(|| height_unless_file(text)) {
+            let snapshot = open_on_any_node(context, |node| height.resolve_state(node), trust)?;
             return Ok(Self::Node(snapshot));
         }
         Ok(match StoredSnapshot::open(text, trust)? {
@@ -47,26 +49,6 @@ impl SnapshotSource {
             Self::Bucket(objects) => &objects.manifest,
         }
     }
-}
-
-/// Opens a snapshot on the first node that has it.
-pub fn open_on_any_node(
-    context: &Context,
-    height: SnapshotHeight,
-    trust: &Trust,
-) -> Result<NodeSnapshot> {
-    from_nodes_in_order(context.selection()?.readers()?, |client| {
-        let mut nodes = context.clients()?;
-        nodes.retain(|other| other.url() != client.url());
-        nodes.insert(0, client.clone());
-        let height = height.resolve(client)?;
-        Ok(NodeSnapshot::open(
-            nodes,
-            height,
-            trust,
-            &HeaderPath::new(),
-        )?)
-    })
 }
 
 impl ChunkSource for SnapshotSource {

@@ -13,6 +13,7 @@ mod saved;
 mod status;
 mod unit;
 mod up;
+mod welcome;
 
 // The paths that these items have in a release.
 pub use crate::{setup::first_block::start_in_background, testnet::launch::explorer_address};

@@ -1,6 +1,7 @@
 //! `tintype testnet [up]`: creates the testnet if needed, starts all nodes, and shows their status.
 
 use crate::{
+    archives::download::NamedArchive,
     failure::{Exit, Failure, Result},
     nodes::{
         context::Context,
@@ -38,13 +39,15 @@ use std::{
 
 /// How long nodes may take to stop after their launcher died.
 const ORPHANS_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long a start waits for the fault tolerance, which nodes compute twice a second.
+const TOLERANCE_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub struct UpArgs {
     /// Number of validators in a new testnet [default: 4]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=100))]
     pub validators: Option<u16>,
-    /// Number of nodes that do not vote in a new testnet, named after the validators; at most 100 [default: 0]
+    /// Number of followers (nodes that do not vote) in a new testnet, named after the validators; at most 100 [default: 0]
     #[arg(long, value_name = "N")]
     pub followers: Option<usize>,
     /// Number of blocks between snapshots in a new testnet [default: 100]
@@ -69,7 +72,7 @@ pub struct UpArgs {
     /// ports from 26000]
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1024..))]
     pub base_port: Option<u16>,
-    /// Start with the state of another network: an exported snapshot, or the URL of a node. alice, bob, carol and dave get their usual
+    /// Start with the state of another network: an exported snapshot, the URL of a node, or a height or `latest` of ./testnet. alice, bob, carol and dave get their usual
     /// balance in addition
     #[arg(long, value_name = "FILE|URL", conflicts_with_all = ["entries", "snapshot_interval", "fresh"])]
     pub fork: Option<String>,
@@ -174,10 +177,15 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
         }
         Ok(())
     };
+    let welcome = || match is_new {
+        true => super::welcome::print(context, &testnet, unit.is_some()),
+        false => Ok(()),
+    };
     let result = if let Err(failure) = set_up() {
         Err(failure)
     } else if args.detach {
         show_first_block(context, undone, &mut poller, limit, &is_interrupted)
+            .and_then(|()| welcome())
     } else {
         let footer = "Press Ctrl-C to stop all nodes. Run other commands in another terminal";
         let is_over = || {
@@ -185,7 +193,7 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
             // The nodes of a deleted testnet exit by themselves.
             is_interrupted() || !testnet.lock_file().exists()
         };
-        view::watch(context.out, &mut poller, footer, is_over)
+        welcome().and_then(|()| view::watch(context.out, &mut poller, footer, is_over))
     };
     if args.detach && result.is_ok() {
         return Ok(());
@@ -245,7 +253,8 @@ fn create_fork(
     allows_impersonation: bool,
 ) -> Result<Undone> {
     let fork = create_successor(testnet, plan, |workspace| {
-        fork_plan(from, allows_impersonation, workspace)
+        let archive = NamedArchive::for_new_network(context, from)?;
+        fork_plan(&archive.location, allows_impersonation, workspace)
     })?;
     context.out.note(&fork_text(&fork.recovery));
     Ok(fork.recovery.undone)
@@ -287,7 +296,8 @@ fn describe_chain(context: &Context, testnet: &Testnet, is_new: bool) -> Result 
         let (count, space) = (grouped(generated.count), Generated::SPACE);
         let key = generated.key(0);
         context.out.note(&format!(
-            "the chain has {count} generated records; try `tintype query record {space} {key}`"
+            "the chain has {count} generated records; try `tintype query record {space} {key}{}`",
+            context.dir_option()
         ));
     }
     Ok(())
@@ -323,7 +333,13 @@ fn show_first_block(
 ) -> Result {
     let testnet = context.testnet()?;
     first_block(poller, &testnet, limit, is_interrupted)?;
-    let status = &settle_unless(context.out, &testnet, &testnet.members()?, is_interrupted)?;
+    let mut status = settle_unless(context.out, &testnet, &testnet.members()?, is_interrupted)?;
+    let is_done =
+        |status: &NetworkStatus| status.absence.fault_tolerance.is_some() || is_interrupted();
+    if !context.out.is_json() && status.faults.is_empty() && !is_done(&status) {
+        status = poller.poll_until(TOLERANCE_TIMEOUT, &is_done)?;
+    }
+    let status = &status;
     let text = || view::render_for(context.out, status);
     context.out.result(&Started { status, undone }, text);
     Ok(())

@@ -277,7 +277,7 @@ fn send_with_progress(out: Output, bulk: &mut Bulk<'_>, summary: &Summary) -> Re
         false => ProgressBar::hidden(),
     };
     if let Ok(style) =
-        ProgressStyle::with_template("{bar:30} {human_pos} of {human_len} rows, {eta} left")
+        ProgressStyle::with_template("{wide_bar} {human_pos} of {human_len} rows, {eta} left")
     {
         bar.set_style(style);
     }

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 /// A vote that arrives this soon after the start may have been sent before it.
 const IN_TRANSIT: Duration = Duration::from_millis(300);
 /// After this long, an absence would have been reported. That is all that a node of an earlier
-/// release can tell, or a non-validator, which does not get the late votes of a slow validator.
+/// release can tell, or a follower, which does not get the late votes of a slow validator.
 const ABSENCE_NOTICED: Duration = Duration::from_secs(15);
 
 /// The names of the validators that have neither answered, nor voted since `begun`.

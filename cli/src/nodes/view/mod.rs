@@ -23,7 +23,7 @@ const HEADERS: [&str; 9] = [
     "HTTP",
     "PEERS",
     "HEIGHT",
-    "TXS",
+    TRANSACTIONS,
     "STATE-ROOT",
     "SNAPSHOT",
     "AGREEMENT",
@@ -31,11 +31,21 @@ const HEADERS: [&str; 9] = [
 
 /// Headers for narrow terminals.
 const NARROW_HEADERS: [&str; 9] = [
-    "NODE", "STATE", "HTTP", "PEERS", "HEIGHT", "TXS", "ROOT", "SNAP", "AGREE",
+    "NODE",
+    "STATE",
+    "HTTP",
+    "PEERS",
+    "HEIGHT",
+    TRANSACTIONS,
+    "ROOT",
+    "SNAP",
+    "AGREE",
 ];
 
 /// The columns that are left out, in this order, until the table fits.
-const DISPENSABLE: [&str; 6] = ["SNAP", "TXS", "HTTP", EARLIEST, "PEERS", "ROOT"];
+const DISPENSABLE: [&str; 6] = [TRANSACTIONS, "SNAP", "HTTP", EARLIEST, "PEERS", "ROOT"];
+/// The column of the transactions that users sent in the block at that height.
+const TRANSACTIONS: &str = "TXS-IN-BLOCK";
 /// The column of the first block, in front of the height.
 const EARLIEST: &str = "EARLIEST";
 /// Names and states are not cut to fewer characters than this.
@@ -166,7 +176,7 @@ fn row(node: &NodeStatus, status: &NetworkStatus) -> Vec<String> {
         // Only a running node says whether it is a validator: the chain can have changed that since the genesis.
         (false, _, 0) if node.state != State::Running => String::new(),
         (false, _, 0) if node.signer.as_deref() == Some("spare") => " (spare)".to_owned(),
-        (false, _, 0) => " (observer)".to_owned(),
+        (false, _, 0) => " (follower)".to_owned(),
         (false, _, 1) => " (syncs 1 space)".to_owned(),
         (false, _, count) => format!(" (syncs {count} spaces)"),
         (true, false, _) if node.state == State::Running && node.alarm.is_none() => {
@@ -211,7 +221,7 @@ fn row_narrow(node: &NodeStatus, status: &NetworkStatus) -> Vec<String> {
     let is_idle = node.state == State::Running && node.sync.is_none() && node.alarm.is_none();
     let short_role = match (node.validator, node.voting) {
         _ if node.other_chain_text(status.chain_id).is_some() => None,
-        (false, _) if is_idle => Some("observer"),
+        (false, _) if is_idle => Some("follower"),
         (true, false) if is_idle => Some("no vote"),
         _ => None,
     };

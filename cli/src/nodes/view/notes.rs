@@ -106,7 +106,13 @@ fn tolerance_text(status: &NetworkStatus) -> String {
         .filter(|node| node.state == State::Running);
     let verdict = tolerance_verdict(&status.absence, running.all(|node| !node.validator));
     let Some(figure) = &status.absence.fault_tolerance else {
-        return verdict;
+        let is_new = |node: &NodeStatus| node.height.is_none_or(|height| height.0 <= 1);
+        return match status.nodes.iter().all(is_new)
+            && status.nodes.iter().any(|node| node.validator)
+        {
+            true => "waiting for the first votes".into(),
+            false => verdict,
+        };
     };
     if (is_partitioned || has_diverged) && figure.absent_power.0 == 0 {
         return "unknown".into();

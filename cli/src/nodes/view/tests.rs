@@ -67,7 +67,7 @@ fn the_narrow_table_fits_80_columns_with_all_values() {
     for line in text.lines() {
         assert!(line.chars().count() <= 79, "{line}");
     }
-    let cells = ["127.0.0.1:26001", "123,456", "abababab", "yes", "observer"];
+    let cells = ["127.0.0.1:26001", "123,456", "abababab", "yes", "follower"];
     for cell in cells {
         assert!(text.contains(cell), "{cell} is not in\n{text}");
     }

@@ -1,0 +1,50 @@
+//! Tells the user of a new testnet which accounts can pay, and what to run next.
+
+use crate::{
+    failure::Result,
+    names::Names,
+    nodes::context::Context,
+    testnet::{Testnet, create::FAUCET},
+};
+use ledger::genesis::GenesisAccount;
+
+const ACCOUNTS_SHOWN_MAX: usize = 6;
+
+pub(super) fn print(context: &Context, testnet: &Testnet, has_unit: bool) -> Result {
+    if context.out.is_json() {
+        return Ok(());
+    }
+    // Only a unit needs a node, which may not answer yet.
+    let names = match has_unit {
+        true => Names::of_chain(context),
+        false => Names::of(&context.dir),
+    };
+    let keys = names.client_keys()?;
+    let mut accounts = testnet.genesis()?.accounts;
+    accounts.retain(|one| one.name != FAUCET && one.balance.0 > 0 && keys.contains(&one.name));
+    let Some(payer) = accounts.first() else {
+        return Ok(());
+    };
+    let payee = accounts.get(1).map_or(FAUCET, |account| &account.name);
+    let groups = accounts.chunk_by(|a, b| a.balance == b.balance);
+    let groups = Vec::from_iter(groups.map(|group| group_text(group, &names)));
+    context.out.note(&format!(
+        "funded accounts: {}\nnext, make a payment: tintype tx transfer {} {payee} {}{}",
+        groups.join("; "),
+        payer.name,
+        payer.balance.0.min(5),
+        context.dir_option()
+    ));
+    Ok(())
+}
+
+/// Lists accounts that have the same balance.
+fn group_text(group: &[GenesisAccount], names: &Names) -> String {
+    let shown = group.iter().take(ACCOUNTS_SHOWN_MAX);
+    let mut text = Vec::from_iter(shown.map(|account| account.name.as_str())).join(", ");
+    if group.len() > ACCOUNTS_SHOWN_MAX {
+        text += &format!(" and {} more", group.len() - ACCOUNTS_SHOWN_MAX);
+    }
+    let each = if group.len() > 1 { " each" } else { "" };
+    format!("{text} ({}{each})", names.show_amount(group[0].balance))
+}

@@ -1,0 +1,118 @@
+//! Adds to any command's failure what the local folders show: the testnet is elsewhere, has an
+//! injected fault, or lacks validators. It asks no node, and changes no error code or exit code.
+
+use super::{context::Context, remedies::quoted_path};
+use crate::{
+    failure::Failure,
+    testnet::{
+        DEFAULT_DIR, Member, Testnet,
+        process::{ProcessState, process_state},
+    },
+};
+use client::is_node_address;
+use std::path::{Path, PathBuf};
+
+/// How many parents, and how many entries of the current folder, are searched for a testnet.
+const PARENTS_MAX: usize = 3;
+const ENTRIES_MAX: usize = 200;
+/// Suggested commands that always mean the testnet of the command that failed.
+const SAME_TESTNET: [&str; 6] = ["testnet", "status", "snapshot", "query", "verify", "keys"];
+
+pub fn explain(context: &Context, failure: &mut Failure) {
+    if context.nodes.iter().any(|node| is_node_address(node)) {
+        return;
+    }
+    if is_testnet(&context.dir) {
+        if matches!(&*failure.code, "timeout" | "not_ready") {
+            explain_stall(&Testnet::at(&context.dir), failure);
+        }
+        failure.help = with_option(&failure.help, &context.dir_option()).into();
+    } else if !context.dir_given
+        && failure.code != "io"
+        && failure
+            .message
+            .contains(&format!("no testnet in {DEFAULT_DIR}"))
+        && let Some(found) = nearby_testnet()
+    {
+        failure.help = format!(
+            "there is a testnet nearby: add `--dir {}`, or set TINTYPE_DIR",
+            quoted_path(&found)
+        )
+        .into();
+    }
+}
+
+fn is_testnet(dir: &Path) -> bool {
+    let testnet = Testnet::at(dir);
+    testnet.genesis_file().is_file() && testnet.lock_file().is_file()
+}
+
+fn nearby_testnet() -> Option<PathBuf> {
+    let entries = std::fs::read_dir(".").ok()?.take(ENTRIES_MAX).flatten();
+    let mut children = Vec::from_iter(entries.map(|entry| entry.path()));
+    children.sort();
+    let parents = (1..=PARENTS_MAX).map(|levels| PathBuf::from("../".repeat(levels)));
+    let above = parents.flat_map(|parent| [parent.clone(), parent.join(DEFAULT_DIR)]);
+    let mut all = std::iter::once(PathBuf::from("."))
+        .chain(children)
+        .chain(above);
+    all.find(|dir| is_testnet(dir))
+}
+
+fn explain_stall(testnet: &Testnet, failure: &mut Failure) {
+    let mut causes = Vec::new();
+    let mut commands = Vec::new();
+    let faults = testnet.faults().unwrap_or_default();
+    if !faults.is_empty() {
+        let faults = Vec::from_iter(faults.iter().map(ToString::to_string)).join("; ");
+        causes.push(format!("the testnet has an injected fault ({faults})"));
+        commands.push("`tintype testnet heal`".to_owned());
+    }
+    for (name, state) in validators_down(testnet).unwrap_or_default() {
+        let (state, verb) = match state {
+            ProcessState::Paused => ("paused", "resume"),
+            _ => ("stopped", "start"),
+        };
+        causes.push(format!("{name} is {state}"));
+        commands.push(format!("`tintype testnet {verb} {name}`"));
+    }
+    if causes.is_empty() {
+        return;
+    }
+    failure.message += &format!("; {}", causes.join(", "));
+    // The earlier help stays, because it may warn against paying twice.
+    let separator = if failure.help.is_empty() { "" } else { "; " };
+    failure.help = format!("run {}{separator}{}", commands.join(" and "), failure.help).into();
+}
+
+/// The validators of the genesis that do not run, if they are enough to stall the chain. `None`
+/// if all are down, as after a failed start, which stops them itself.
+fn validators_down(testnet: &Testnet) -> Option<Vec<(String, ProcessState)>> {
+    let validators = testnet.genesis().ok()?.validators;
+    let mut down = Vec::new();
+    for validator in &validators {
+        let member = Member {
+            name: validator.name.clone(),
+            dir: testnet.node_dir(&validator.name),
+        };
+        let state = process_state(&member);
+        if state != ProcessState::Running && member.dir.path().is_dir() {
+            down.push((member.name, state));
+        }
+    }
+    (3 * down.len() >= validators.len() && down.len() < validators.len()).then_some(down)
+}
+
+/// Without `--dir`, the advice `tintype testnet` would create a second testnet.
+fn with_option(help: &str, option: &str) -> String {
+    let parts = help.split('`').map(|part| {
+        let command = part
+            .strip_prefix("tintype ")
+            .and_then(|rest| rest.split(' ').next());
+        match command.is_some_and(|name| SAME_TESTNET.contains(&name)) && !part.contains("--dir") {
+            true => format!("{part}{option}"),
+            false => part.to_owned(),
+        }
+    });
+    Vec::from_iter(parts).join("`")
+}
