@@ -22,7 +22,7 @@ impl FromStr for SnapshotName {
             Err(_) if text == "-" || text.starts_with("s3://") || exists(text) => {
                 Ok(Self::Stored(text.to_owned()))
             }
-            Err(why) => Err(format!("there is no such file; otherwise {why}")),
+            Err(_) => Err("expected a height, `latest` or an existing file".into()),
         }
     }
 }

@@ -43,7 +43,11 @@ pub enum PictureCommand {
     /// Show which transactions waited where, and which were in flight
     Show {
         /// A snapshot's height, `latest`, or an exported file
-        #[arg(value_name = "SNAPSHOT", default_value = "latest")]
+        #[arg(
+            value_name = "SNAPSHOT",
+            default_value = "latest",
+            allow_negative_numbers = true
+        )]
         height: SnapshotName,
         /// Also draw the picture, and write the drawing to this file
         #[arg(long, value_name = "FILE")]
@@ -54,8 +58,10 @@ pub enum PictureCommand {
     /// Show what became of the transactions that were pending at an earlier height
     Diff {
         /// A snapshot's height, `latest`, or an exported file
+        #[arg(allow_negative_numbers = true)]
         from: SnapshotName,
         /// A later snapshot
+        #[arg(allow_negative_numbers = true)]
         to: SnapshotName,
         #[command(flatten)]
         trust: TrustedBlockArgs,
@@ -69,7 +75,7 @@ pub enum PictureCommand {
         #[arg(value_name = "TX")]
         transaction: String,
         /// A snapshot's height, `latest`, or an exported file
-        #[arg(value_name = "SNAPSHOT")]
+        #[arg(value_name = "SNAPSHOT", allow_negative_numbers = true)]
         height: SnapshotName,
         #[command(flatten)]
         trust: TrustedBlockArgs,

@@ -178,7 +178,7 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
         Ok(())
     };
     let welcome = || match is_new {
-        true => super::welcome::print(context, &testnet, unit.is_some()),
+        true => super::welcome::print(context, &testnet, args.detach || unit.is_some()),
         false => Ok(()),
     };
     let result = if let Err(failure) = set_up() {

@@ -10,12 +10,12 @@ use ledger::genesis::GenesisAccount;
 
 const ACCOUNTS_SHOWN_MAX: usize = 6;
 
-pub(super) fn print(context: &Context, testnet: &Testnet, has_unit: bool) -> Result {
+pub(super) fn print(context: &Context, testnet: &Testnet, has_block: bool) -> Result {
     if context.out.is_json() {
         return Ok(());
     }
-    // Only a unit needs a node, which may not answer yet.
-    let names = match has_unit {
+    // The unit comes from a node, which cannot prove it before the first block.
+    let names = match has_block {
         true => Names::of_chain(context),
         false => Names::of(&context.dir),
     };
