@@ -59,6 +59,10 @@ references:
 # Run the commands of the README and of docs/tour.md, in bash and in zsh.
 tour: (ci "terminal" "-p" "test_tour.py")
 
+# Write the output that docs/tour.md shows, with the binary in TINTYPE, or the one that Cargo built last.
+tour-output: python-packages
+    target/python/bin/python -m harness.samples docs/tour.md
+
 # Run all tests several times while all cores are busy, to find tests that fail now and then.
 steady TIMES="3":
     #!/usr/bin/env bash

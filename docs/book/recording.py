@@ -18,7 +18,7 @@ from harness.program import ROOT, Program, binary, sandbox
 
 OUTPUT = ROOT / "docs/plots/terminal.svg"
 COLUMNS = 120
-ROWS = 14
+ROWS = 16
 WORD_SECONDS = 0.15
 COMMAND_PAUSE_SECONDS = 1.0
 SCENE_PAUSE_SECONDS = 2.5

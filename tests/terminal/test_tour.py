@@ -1,15 +1,23 @@
-"""The `sh` blocks of the README, the tour and the page on books work as a reader pastes them."""
+"""The `sh` blocks of the README, the tour and the page on books work when pasted, and print what is shown."""
 
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from harness.pages import paste
-from harness.program import binary
+from harness.pages import paste, pasted_blocks
+from harness.program import ROOT, binary, sandbox, text_of
+from harness.samples import outdated
 
 PAGES = ("README.md", "docs/tour.md", "docs/books.md")
 SHELLS = ("bash", "zsh")
 # What the text of a page says that its commands print.
-RESULTS = {"docs/tour.md": ("the chain is stalled", "has diverged", "1 from node3", "balance     1,000,007")}
+RESULTS = {
+    "docs/tour.md": (
+        "the chain is stalled",
+        "differs from the certified state",
+        "1 from node3",
+        "balance     1,000,007",
+    )
+}
 
 
 class Tour(unittest.TestCase):
@@ -22,3 +30,11 @@ class Tour(unittest.TestCase):
                 printed = run.result()
                 missing = [result for result in RESULTS.get(page, ()) if result not in printed]
                 self.assertEqual(missing, [])
+                if faults := outdated(page, printed):
+                    self.fail("\n\n".join([*faults, "If the change is intended, run `just tour-output`."]))
+
+    def test_the_help_begins_with_steps_that_are_pasted_from_the_readme(self):
+        with sandbox(binary()) as program:
+            _, *steps = text_of(program, "--help").split("\n\n")[1].splitlines()
+        blocks = [block[2].splitlines() for block in pasted_blocks((ROOT / "README.md").read_text())]
+        self.assertIn([step.strip() for step in steps], blocks)

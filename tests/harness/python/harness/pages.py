@@ -11,17 +11,23 @@ from harness.program import ROOT, sandbox
 # A block that begins with ```sh exit=N must end with this exit code.
 BLOCK = re.compile(r"^```sh(?: exit=(\d+))?\n(.*?)^```", re.MULTILINE | re.DOTALL)
 PAGE_SECONDS_MAX = 300
+# The script prints this line after each block.
+BLOCK_END = "--- end of block ---"
+
+
+def pasted_blocks(text: str) -> list[re.Match[str]]:
+    """Blocks that begin with `cargo` are left to the other steps of the gate."""
+    return [match for match in BLOCK.finditer(text) if not match[2].startswith("cargo ")]
 
 
 def script_of(page: str) -> str:
-    """Blocks that begin with `cargo` are left to the other steps of the gate."""
-    blocks = BLOCK.findall((ROOT / page).read_text())
-    comments = [block for _, block in blocks if re.search(r"(^|\s)#", block)]
+    text = (ROOT / page).read_text()
+    blocks = [match.groups() for match in pasted_blocks(text)]
+    comments = [block for _, block in BLOCK.findall(text) if re.search(r"(^|\s)#", block)]
     assert not comments, f"{page}: an interactive zsh takes a comment for arguments: {comments}"
     script = "".join(
-        f"code=0\n{{\n{block}}} || code=$?\ntest $code = {wanted}\n" if wanted else block
+        (f"code=0\n{{\n{block}}} || code=$?\ntest $code = {wanted}\n" if wanted else block) + f"echo '{BLOCK_END}'\n"
         for wanted, block in blocks
-        if not block.startswith("cargo ")
     )
     assert script, f"{page} has no commands"
     return script
