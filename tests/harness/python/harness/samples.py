@@ -20,6 +20,8 @@ MASKS = (
     (r"^PROBLEM .*: the chain is stalled: .*", "PROBLEM the chain is stalled"),
     (r"^(certified at .* by) .*", r"\1 NODES"),
     (r"; \d+ of \d+ nodes agree.*", ""),
+    # The wrong balance of `testnet diverge` varies. Unlike a payment, it leaves the nonce unchanged.
+    (r"(nonce \d+) balance \d+, \1$", r"\1 WRONG"),
     (r"\btt(pub)?1\w{50,}|\b[0-9a-f]{8,}\b", "ID"),
     (r"((?:balance|version|version was|transfer|transfer of|applied) [\d,]+)|\b\d[\d,]*", r"\1#"),
 )
