@@ -134,9 +134,10 @@ fn output_without_json_is_a_table_or_a_two_line_error() {
     let net = Testnet::up_with("--validators 1");
     let table = net.run("testnet status");
     let lines: Vec<&str> = table.stdout.lines().collect();
-    let [header, node0, tolerance] = lines.as_slice() else {
+    let [header, node0, verdict, tolerance] = lines.as_slice() else {
         panic!("{table:?}");
     };
+    assert!(verdict.starts_with("node0 agrees"), "{verdict}");
     assert!(tolerance.starts_with("fault tolerance: "), "{tolerance}");
     let columns: Vec<&str> = header.split_whitespace().collect();
     let expected = "NODE STATE HTTP PEERS HEIGHT TXS-IN-BLOCK STATE-ROOT SNAPSHOT AGREEMENT";

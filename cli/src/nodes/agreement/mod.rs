@@ -11,6 +11,8 @@ mod certificates;
 mod hidden;
 mod survey;
 mod surveyed;
+#[cfg(test)]
+mod tests;
 pub mod text;
 mod verdict;
 

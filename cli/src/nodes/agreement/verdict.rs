@@ -187,26 +187,3 @@ fn majority(roots: &[StateRoot]) -> Option<StateRoot> {
         .copied()
         .find(|root| 2 * count(root) > roots.len())
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use serde_json::{Value, json};
-
-    #[test]
-    fn the_verdicts_are_those_of_the_vectors() {
-        let text = include_str!("../../../../docs/vectors/verdicts.json");
-        let file: Value = serde_json::from_str(text).unwrap();
-        let vectors = file["vectors"].as_array().unwrap();
-        assert!(!vectors.is_empty());
-        for vector in vectors {
-            let evidence: RootEvidence = serde_json::from_str(&vector.to_string()).unwrap();
-            assert_eq!(
-                json!(evidence.verdicts()),
-                vector["result"],
-                "{}",
-                vector["name"]
-            );
-        }
-    }
-}
