@@ -10,7 +10,7 @@ use ledger::codec;
 
 /// Requests, and the status and error code of each answer. `{hash}` is an unknown hash, `{zeros}` the lowest one, and `{long}` a name that is too
 /// long.
-const BAD_REQUESTS: [(&str, u16, &str); 60] = [
+const BAD_REQUESTS: [(&str, u16, &str); 61] = [
     ("/nothing", 404, "not_found"),
     ("/explorer/nothing.js", 404, "not_found"),
     ("/v1/accounts/", 404, "not_found"),

@@ -25,7 +25,7 @@ fn has_limits(parameter: &serde_json::Value) -> bool {
 }
 
 /// A new path must be added here, too.
-const PATHS: [&str; 47] = [
+const PATHS: [&str; 48] = [
     "/health",
     "/ready",
     "/caught-up",
