@@ -101,6 +101,10 @@ impl Downloads {
                 FetchPolicy::PROPOSED
             };
             self.fetcher.want(key, policy, missing.holders, now);
+            if missing.has_quorum_support {
+                // A request that a partition has lost must not cost the round of a locked block.
+                self.fetcher.hurry(key, now);
+            }
             let wanted = match missing.part {
                 MissingPart::Proposal(height, round) => {
                     Wanted::Proposal(height, round, missing.block)

@@ -76,6 +76,7 @@ struct Fetch {
     turns: u32,
     turn_began: Duration,
     due: Duration,
+    was_hurried: bool,
 }
 
 #[derive(Debug)]
@@ -144,6 +145,7 @@ impl<K: Copy + Ord> Fetcher<K> {
             turns: 0,
             turn_began: now,
             due: now,
+            was_hurried: false,
         });
         if policy.persists {
             // A peer that lacked the data may have it now.
@@ -158,6 +160,21 @@ impl<K: Copy + Ord> Fetcher<K> {
     pub fn start_at(&mut self, key: K, at: Duration) {
         if let Some(fetch) = self.fetches.get_mut(&key).filter(|one| one.turns == 0) {
             fetch.due = at;
+        }
+    }
+
+    /// Stops waiting for repeated requests that have been silent for as long as a first one may be.
+    /// It does so once for each fetch, so that a very slow peer still gets its time.
+    pub fn hurry(&mut self, key: K, now: Duration) {
+        let Some(fetch) = self.fetches.get_mut(&key).filter(|one| !one.was_hurried) else {
+            return;
+        };
+        fetch.was_hurried = true;
+        for request in self.requests.values_mut().filter(|one| one.key == key) {
+            let is_silent = request.progress_at.is_none() && request.arrived_at.is_none();
+            if is_silent && now >= request.sent_at + fetch.policy.silence {
+                request.expires_at = now;
+            }
         }
     }
 

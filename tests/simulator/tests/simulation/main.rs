@@ -53,6 +53,7 @@ fn a_thousand_random_worlds_keep_every_promise() {
 #[test]
 fn rare_worlds_keep_every_promise() {
     for (seed, situation) in [
+        (3_888, "a partition loses the requests for a locked block"),
         (7_261, "an honest peer loses the first requests for a block"),
         (14_834, "a second peer sends a chunk before the first one"),
         (
