@@ -12,6 +12,8 @@ use crate::{
 use std::time::{Duration, Instant};
 
 const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
+/// Notes can shorten the table to its header and five nodes.
+const TABLE_LINES_MIN: usize = 6;
 const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// For a command that only watches. It ends when its reader goes away.
@@ -91,7 +93,7 @@ pub(super) fn screen(
         };
         fit(&mut headline, 0, 1);
         fit(&mut remedies, notes.len() + table.len(), 3);
-        fit(&mut notes, table.len(), 2);
+        fit(&mut notes, table.len().min(TABLE_LINES_MIN), 2);
         fit(&mut table, 0, 1);
     }
     [headline, table, notes, remedies, footer].concat()
