@@ -348,7 +348,12 @@ impl NetworkCore {
                 self.downloads.want_proposed(due, now, effects);
             }
             NetworkCommand::FetchBlocks(missing) if self.relay.brings_block(missing.from, now) => {}
-            NetworkCommand::FetchBlocks(missing) => self.downloads.want_blocks(missing, now),
+            NetworkCommand::FetchBlocks(mut missing) => {
+                missing
+                    .holders
+                    .retain(|peer| !self.status.has_pruned(peer, missing.from));
+                self.downloads.want_blocks(missing, now);
+            }
         }
     }
 

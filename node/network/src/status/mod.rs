@@ -71,6 +71,7 @@ struct StatusPeer {
     wants_absence: bool,
     /// The height in its last heartbeat, until it is asked.
     claimed: Height,
+    earliest_block: Height,
     /// The fingerprint of its evidence in its last heartbeat, and when it last answered.
     evidence: u64,
     answered_evidence: u64,
@@ -129,6 +130,13 @@ impl StatusExchange {
         self.peers.values().filter_map(|peer| peer.head)
     }
 
+    /// Whether the peer's last heartbeat says that its blocks begin after this one.
+    pub fn has_pruned(&self, peer: &PublicKey, height: Height) -> bool {
+        self.peers
+            .get(peer)
+            .is_some_and(|known| height < known.earliest_block)
+    }
+
     pub fn receive(&mut self, from: &PublicKey, heartbeat: &Heartbeat) {
         if let Some(peer) = self.peers.get_mut(from) {
             if heartbeat.wants_absence && !peer.wants_absence {
@@ -136,6 +144,7 @@ impl StatusExchange {
             }
             peer.wants_absence = heartbeat.wants_absence;
             peer.claimed = heartbeat.height;
+            peer.earliest_block = heartbeat.earliest_block;
             peer.evidence = heartbeat.evidence;
         }
     }
