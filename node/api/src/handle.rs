@@ -376,7 +376,11 @@ pub fn light_block_of(node: &dyn NodeView, name: &BlockName) -> Result<LightBloc
         },
         Err(pruned @ ReadError::Pruned { .. }) => {
             match (chain.snapshot_header().filter(is_requested), name) {
-                (Some(header), _) => header,
+                // A kept certificate has the signers that link it to the earlier validators.
+                (Some(last), _) => match chain.kept_header(last.header.height) {
+                    Ok(Some(kept)) if kept.header == last.header => return Ok(kept),
+                    _ => last,
+                },
                 (None, BlockName::Height(height)) => {
                     let kept = chain.kept_header(*height)?;
                     return kept

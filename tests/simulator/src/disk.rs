@@ -74,7 +74,9 @@ impl Disk {
 
     pub fn keep_headers(&mut self, blocks: Vec<LightBlock>) {
         for block in blocks {
-            self.kept_headers.insert(block.header.height, block);
+            self.kept_headers
+                .entry(block.header.height)
+                .or_insert(block);
         }
     }
 

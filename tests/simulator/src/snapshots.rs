@@ -227,6 +227,7 @@ impl Simulation {
                 .iter()
                 .map(|stored| &stored.manifest);
             if height.next() == earliest
+                && !disk.kept_headers.contains_key(&height)
                 && let Some(manifest) = manifests.find(|one| one.height() == height)
             {
                 return Some(manifest.light_block());

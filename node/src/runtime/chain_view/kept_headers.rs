@@ -34,8 +34,13 @@ impl KeptHeaders {
         Self { dir }
     }
 
-    /// The header is durable when this returns.
+    /// The header is durable when this returns. If it is kept already, its certificate stays:
+    /// another one may lack the signers that link it to the earlier validators.
     pub fn keep(&self, block: &LightBlock) -> Result<(), StoreError> {
+        let kept = self.at_or_after(block.header.height).ok().flatten();
+        if kept.is_some_and(|kept| kept.header == block.header) {
+            return Ok(());
+        }
         create_dir(&self.dir)?;
         let path = self.dir.join(block.header.height.to_string());
         write_atomic(&path, &codec::encode(block))

@@ -165,7 +165,10 @@ fn store_snapshot(
     let certified = manifest.certified();
     services.membership.follow(&state);
     // It links the validators that this node knew to the present ones, also after it is deleted.
-    if *manifest.validators() != services.chain.next_validators() {
+    let tip = services.chain.tip();
+    let is_changing = (tip.head.as_ref())
+        .is_some_and(|head| head.header.validators != head.header.next_validators);
+    if is_changing || *manifest.validators() != tip.next_validators {
         services.chain.kept_headers.keep(&manifest.light_block())?;
     }
     services.snapshots.add_fetched(snapshot, bytes)?;

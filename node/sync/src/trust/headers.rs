@@ -107,7 +107,7 @@ impl<P: Copy + Ord> HeaderSearch<P> {
     ) -> Option<ValidatorSet> {
         let ProvenHeader { block, path } = *self.newest?;
         let mut kept: Vec<LightBlock> = path.into_values().collect();
-        if block.validators != *facts.next_validators() {
+        if block.validators != *facts.validators() || block.validators != *facts.next_validators() {
             kept.push(block.clone());
         }
         outputs.push(TrustOutput::KeepHeaders(kept));

@@ -204,7 +204,8 @@ impl Simulation {
         self.prune(node, height);
         let this = &mut self.nodes[node];
         let own = this.tip().map_or(&self.origin.state, |(state, _)| state);
-        if manifest.validators() != own.next_validators() {
+        let is_changing = own.validators().current != *own.next_validators();
+        if is_changing || manifest.validators() != own.next_validators() {
             this.disk.keep_headers(vec![manifest.light_block()]);
         }
         this.disk.snapshots.add(this.machine.load(&state), manifest);

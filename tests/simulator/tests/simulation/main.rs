@@ -55,6 +55,14 @@ fn rare_worlds_keep_every_promise() {
     for (seed, situation) in [
         (3_888, "a partition loses the requests for a locked block"),
         (7_261, "an honest peer loses the first requests for a block"),
+        (
+            8_229,
+            "only liars claim a block that many peers have pruned",
+        ),
+        (
+            9_177,
+            "a node's only peer has jumped over a change of validators",
+        ),
         (14_834, "a second peer sends a chunk before the first one"),
         (
             15_601,
@@ -64,6 +72,7 @@ fn rare_worlds_keep_every_promise() {
             18_765,
             "the quorum needs a validator whose next block only a liar claims",
         ),
+        (19_734, "two nodes wait for a block that only liars claim"),
         (
             34_652,
             "an operator replaces the binary of a node that syncs",
