@@ -89,7 +89,6 @@ fn tcp_transport()
     tcp::tokio::Transport::new(tcp::Config::default()).map(|stream, _| {
         limit_unacknowledged(&stream.0);
         limit_unsent(&stream.0);
-        prefer_bbr(&stream.0);
         stream
     })
 }
@@ -105,23 +104,6 @@ fn limit_unacknowledged(stream: &tokio::net::TcpStream) {
 /// On other systems dead connections are detected by lost pings, which takes a minute or more.
 #[cfg(not(target_os = "linux"))]
 fn limit_unacknowledged(_: &tokio::net::TcpStream) {}
-
-/// CUBIC takes each lost packet for congestion, so a distant link with 1 % of loss carries little.
-#[cfg(target_os = "linux")]
-fn prefer_bbr(stream: &tokio::net::TcpStream) {
-    static REPORTED: std::sync::Once = std::sync::Once::new();
-    if let Err(error) = socket2::SockRef::from(stream).set_tcp_congestion(b"bbr") {
-        REPORTED.call_once(|| {
-            tracing::info!(
-                %error,
-                "the kernel does not allow BBR, so links that lose packets are slower; see docs/nodes.md, Bandwidth"
-            );
-        });
-    }
-}
-
-#[cfg(not(target_os = "linux"))]
-fn prefer_bbr(_: &tokio::net::TcpStream) {}
 
 /// A connection that is dropped if closing it takes longer than [`CLOSE_TIMEOUT`].
 #[derive(Default)]
