@@ -45,7 +45,7 @@ pub(super) async fn lookup(
         });
         let found = found.await?;
         drop(permits);
-        return Ok(Json(with_pending_content(&api, &client, found).await));
+        return Ok(Json(with_pending_content(&api, &client, found).await?));
     };
     if api.node.past().is_some() {
         let digits = digits.clone();
@@ -88,7 +88,7 @@ async fn wait_for(
         return Ok(outcomes::look_up(api, client, id, &committed).await);
     }
     let found = api.read(move |node| describe(node, id)).await?;
-    Ok(with_pending_content(api, client, found).await)
+    with_pending_content(api, client, found).await
 }
 
 /// What a view says about a transaction.
@@ -117,16 +117,20 @@ fn describe(node: &dyn NodeView, id: TxId) -> Result<ExtendedAnswer, ApiError> {
 }
 
 /// Adds what the mempool has of a pending transaction. Other answers stay as they are.
-async fn with_pending_content(api: &Api, client: &Client, found: ExtendedAnswer) -> ExtendedAnswer {
-    if found.base.status == TransactionStatusKind::Pending
-        && let Some(id) = found.base.id
-    {
-        let _permits = api.limits.begin_request(client.address).await;
-        if let Some(signed) = api.node.pending_transactions(vec![id]).await.pop() {
-            return outcomes::pending_with_content(id, &signed);
-        }
+async fn with_pending_content(
+    api: &Api,
+    client: &Client,
+    found: ExtendedAnswer,
+) -> Result<ExtendedAnswer, ApiError> {
+    let (TransactionStatusKind::Pending, Some(id)) = (found.base.status, found.base.id) else {
+        return Ok(found);
+    };
+    let _permits = api.limits.begin_request(client.address).await;
+    match api.node.pending_transactions(vec![id]).await.pop() {
+        Some(signed) => Ok(outcomes::pending_with_content(id, &signed)),
+        // The transaction has left the mempool since its status was read, usually for a block.
+        None => api.read(move |node| describe(node, id)).await,
     }
-    found
 }
 
 /// The id that begins with these digits.

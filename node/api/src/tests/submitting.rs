@@ -155,6 +155,19 @@ async fn a_transaction_can_be_followed_to_its_block() {
 
 /// A client that lost its connection sends again, and learns what happened to its transaction.
 #[tokio::test]
+async fn a_transaction_that_is_committed_during_its_lookup_is_not_called_pending() {
+    for query in ["", "?wait=0"] {
+        let api = test_api();
+        let transaction = api.node.transfer(0, 5);
+        assert_eq!(submit_one(&api, &transaction).await.0, StatusCode::OK);
+        api.node.inner().commits_meanwhile = true;
+        let path = format!("/v1/transactions/{}{query}", transaction.id());
+        let answer: TransactionAnswer = api.read(&path).await;
+        assert_eq!(answer.status, TransactionStatusKind::Committed, "{path}");
+    }
+}
+
+#[tokio::test]
 async fn a_transaction_sent_twice_is_answered_with_its_status() {
     let api = test_api();
     let transaction = api.node.transfer(0, 1);
