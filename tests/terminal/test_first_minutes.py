@@ -66,6 +66,8 @@ class FirstMinutes(Scene):
             ("snapshot save", "snapshot export latest FILE"),
             ("snapshot restore", "restore FILE --dir DIR"),
             ("sync", "testnet add --sync snapshot"),
+            ("verify snapshot", "snapshot verify latest"),
+            ("stop", "testnet down"),
         ):
             self.assertIn(f"`tintype {meant}`", self.program(typed, 2)["error"]["help"])
 
@@ -86,6 +88,40 @@ class FirstMinutes(Scene):
                 error = lost(line, code)["error"]
                 self.assertIn("no testnet", error["message"])
                 lost(f"{line} {error['help'].split('`')[1]}")
+
+    def test_a_folder_with_only_a_key_leads_to_the_testnet(self):
+        lost = replace(self.program, folder=self.program.folder / "with-key")
+        lost.folder.mkdir()
+        lost("keys add erin")
+        for line in ("tx transfer carol bob 1 --dry-run", "query account bob", f"snapshot verify {self.height}"):
+            error = lost.run(line)[1]["error"]
+            self.assertIn("no testnet", error["message"])
+            lost(f"{line} {error['help'].split('`')[1]}")
+
+    def test_a_fork_of_a_verified_height_that_is_down_starts_with_one_command(self):
+        program = self.program
+        options = f"--detach --validators 2 --dir fork --base-port {program.reserve_ports()}"
+        forked = program.execute(f"testnet --fork {self.height} {options}")
+        self.addCleanup(program, "testnet down --dir fork")
+        self.assertIn(b"continues chain", forked.stderr)
+        self.assertNotIn(b"not checked", forked.stderr)
+        program("testnet down --dir fork")
+        shown = program.execute("testnet status --dir fork").stdout.decode()
+        [command] = re.findall(r": tintype (.*)", shown)
+        program(command)
+        program("status --wait 60 --dir fork")
+
+    def test_a_timeout_at_a_url_and_the_doctor_name_the_partition(self):
+        program = self.program
+        status = eventually("both nodes are ready", lambda: program("status node0 node1 --ready"))
+        program("testnet partition node1")
+        try:
+            _, sent = program.run(f"tx transfer carol bob 1 --timeout 1 --node {status['nodes'][0]['http']}")
+            self.assertIn("partition: node1", sent["error"]["message"])
+            self.assertIn(b"FAULT  partition: node1", program.execute("doctor").stdout)
+        finally:
+            program("testnet heal")
+        program("tx transfer bob carol 1")
 
     def test_a_timeout_names_what_has_stalled_the_chain(self):
         program = self.program
@@ -127,4 +163,5 @@ class FirstMinutes(Scene):
         bars = [line for line in re.split(r"[\r\n]|\x1b\[\d*\w", shown.decode()) if " [" in line]
         self.assertLessEqual(max(map(len, bars)), columns)
         eventually("it is called a follower", lambda: "running (follower)" in text_of(program, "testnet status"))
+        eventually("and as a peer", lambda: "follower" in text_of(program, "status --peers node0"))
         self.assertEqual(added.result().returncode, 0)

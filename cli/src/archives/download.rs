@@ -90,9 +90,10 @@ impl NamedArchive {
         };
         let archive = Self::get(&old, text, || TrustArgs::default().resolve(&old)).map_err(|why| {
             let message = format!("there is no file {text}, and {DEFAULT_DIR} cannot provide that snapshot: {why}");
-            Failure::failed("io", message).help(
-                "name the folder of the old testnet or node, or a file from `tintype snapshot export`",
-            )
+            Failure::failed("io", message).help(match &*why.code {
+                "not_found" => why.help,
+                _ => "name the folder of the old testnet or node, or a file from `tintype snapshot export`".into(),
+            })
         })?;
         if let Some(origin) = archive.origin() {
             context

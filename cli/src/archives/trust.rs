@@ -55,8 +55,8 @@ impl TrustArgs {
             if file.exists() {
                 return error.into();
             }
-let dir = context.dir.display();
-let message = match context.dir.exists() {
+            let dir = context.dir.display();
+            let message = match context.dir.exists() && context.dir_given {
                 true => format!("cannot verify the snapshot: there is no genesis.json in {dir}"),
                 false => format!("no testnet in {dir}, so there is no genesis.json to verify a snapshot with"),
             };

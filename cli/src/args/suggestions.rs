@@ -31,6 +31,7 @@ const SYNONYMS: &[(Option<&str>, &str, &str)] = &[
     (Some("testnet"), "create init new run", "testnet"),
     (Some("testnet"), "ls list ps", "testnet status"),
     (Some("testnet"), "reset", "testnet --fresh"),
+    (Some("verify"), "snapshot archive", "snapshot verify latest"),
     (Some("keys"), "create generate new", "keys add"),
     (
         None,
@@ -39,6 +40,7 @@ const SYNONYMS: &[(Option<&str>, &str, &str)] = &[
     ),
     (None, "sync statesync state-sync", "join LINE --dir DIR"),
     (None, "dev devnet localnet", "testnet"),
+    (None, "stop shutdown", "testnet down"),
     (None, "balance", "query account"),
     (None, "balances", "query accounts"),
     (None, "get", "query record"),

@@ -1,7 +1,7 @@
 //! Adds to any command's failure what the local folders show: the testnet is elsewhere, has an
 //! injected fault, or lacks validators. It asks no node, and changes no error code or exit code.
 
-use super::{context::Context, remedies::quoted_path};
+use super::{context::Context, is_same_url, remedies::quoted_path, running_client};
 use crate::{
     failure::Failure,
     testnet::{
@@ -9,7 +9,8 @@ use crate::{
         process::{ProcessState, process_state},
     },
 };
-use client::is_node_address;
+use client::{api::TestnetFault, is_node_address};
+use node::config::remotes_file;
 use std::path::{Path, PathBuf};
 
 /// How many parents, and how many entries of the current folder, are searched for a testnet.
@@ -19,21 +20,44 @@ const ENTRIES_MAX: usize = 200;
 const SAME_TESTNET: [&str; 6] = ["testnet", "status", "snapshot", "query", "verify", "keys"];
 
 pub fn explain(context: &Context, failure: &mut Failure) {
-    if context.nodes.iter().any(|node| is_node_address(node)) {
+    let testnet = Testnet::at(&context.dir);
+    let is_elsewhere = |node: &String| is_node_address(node) && !is_url_in(&testnet, node);
+    if context.nodes.iter().any(is_elsewhere) {
         return;
     }
     if is_testnet(&context.dir) {
         if matches!(&*failure.code, "timeout" | "not_ready") {
-            explain_stall(&Testnet::at(&context.dir), failure);
+            explain_stall(&testnet, failure);
         }
         failure.help = with_option(&failure.help, &context.dir_option()).into();
-    } else if !context.dir_given
-        && failure.code != "io"
-        && failure
-            .message
-            .contains(&format!("no testnet in {DEFAULT_DIR}"))
-        && let Some(found) = nearby_testnet()
-    {
+    } else if !context.dir_given && !names_chain(&context.dir) {
+        explain_wrong_folder(failure);
+    }
+}
+
+fn is_url_in(testnet: &Testnet, url: &str) -> bool {
+    let members = testnet.members().unwrap_or_default();
+    let mut clients = members.iter().filter_map(running_client);
+    clients.any(|client| is_same_url(client.url(), url.trim_end_matches('/')))
+}
+
+/// The folder may exist without a chain, because `keys add` creates it.
+fn names_chain(dir: &Path) -> bool {
+    Testnet::at(dir).genesis_file().exists() || remotes_file(dir).exists()
+}
+
+fn explain_wrong_folder(failure: &mut Failure) {
+    let cause = format!("no testnet in {DEFAULT_DIR}");
+    let names_cause = failure.message.contains(&cause);
+    let has_that_cause = match &*failure.code {
+        "not_found" => true,
+        "io" => false,
+        _ => names_cause,
+    };
+    if has_that_cause && let Some(found) = nearby_testnet() {
+        if !names_cause {
+            failure.message += &format!("; there is {cause}");
+        }
         failure.help = format!(
             "there is a testnet nearby: add `--dir {}`, or set TINTYPE_DIR",
             quoted_path(&found)
@@ -62,13 +86,18 @@ fn nearby_testnet() -> Option<PathBuf> {
 fn explain_stall(testnet: &Testnet, failure: &mut Failure) {
     let mut causes = Vec::new();
     let mut commands = Vec::new();
-    let faults = testnet.faults().unwrap_or_default();
+    let down = validators_down(testnet).unwrap_or_default();
+    let mut faults = testnet.faults().unwrap_or_default();
+    if !down.is_empty() {
+        // Faster links would not end this stall.
+        faults.retain(|fault| !matches!(fault, TestnetFault::Link(_)));
+    }
     if !faults.is_empty() {
         let faults = Vec::from_iter(faults.iter().map(ToString::to_string)).join("; ");
         causes.push(format!("the testnet has an injected fault ({faults})"));
         commands.push("`tintype testnet heal`".to_owned());
     }
-    for (name, state) in validators_down(testnet).unwrap_or_default() {
+    for (name, state) in down {
         let (state, verb) = match state {
             ProcessState::Paused => ("paused", "resume"),
             _ => ("stopped", "start"),

@@ -30,6 +30,15 @@ pub fn fork_plan(
 
 /// Says which network and moment a fork continues.
 pub fn fork_text(recovery: &Recovery) -> String {
+    fork_origin_text(recovery, false)
+}
+
+/// Like [`fork_text`]. `is_verified` says whether the snapshot was verified with a genesis.
+pub(crate) fn fork_origin_text(recovery: &Recovery, is_verified: bool) -> String {
+    let warning = match is_verified {
+        true => "",
+        false => "the snapshot was not checked against a genesis; ",
+    };
     let outcomes = &recovery.outcomes;
     let missing = recovery.completeness.missing.len() as u64;
     let is_applied = |waiting: &&WaitingOutcome| waiting.outcome == "applied";
@@ -45,7 +54,7 @@ pub fn fork_text(recovery: &Recovery) -> String {
         "continues chain {:.12} after height {}, whose block is {} old\n\
          {applied} of {} waiting transactions were applied{incomplete}\n\
          left out: {}\n{}\
-         the snapshot was not checked against a genesis; for a newer one, run `tintype snapshot take` on that chain first",
+         {warning}for a newer snapshot, run `tintype snapshot take` on that chain first",
         recovery.last.chain_id,
         recovery.last.height,
         age_text(now().0.saturating_sub(recovery.time.0) / 1000),

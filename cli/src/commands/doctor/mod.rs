@@ -114,7 +114,9 @@ pub fn run(context: &Context) -> Result {
             let passed = format!("{} checks", checks.len() - rows.len());
             rows.push(vec!["ok".into(), passed, "--json lists them".into()]);
         }
-        let lines = remedies::lines(&remedies).into_iter();
+        let injected = Testnet::at(&context.dir).faults().unwrap_or_default();
+        let lines = injected.iter().map(|fault| format!("FAULT  {fault}"));
+        let lines = lines.chain(remedies::lines(&remedies));
         let lines: String = lines.map(|line| format!("\n{}", visible(&line))).collect();
         table(&["STATUS", "CHECK", "RESULT"], &rows) + &lines
     };

@@ -1,7 +1,12 @@
 //! `tintype picture diff`: what became of the transactions that waited at one height until a later one.
 
 use super::{complete_ids, name, short_names};
-use crate::{failure::Result, names::Names, nodes::context::Context, output::table::grouped};
+use crate::{
+    failure::Result,
+    names::Names,
+    nodes::context::Context,
+    output::table::{counted, grouped},
+};
 use client::{Client, ProofChecker, api, get_picture, paths};
 use ledger::{hash::TxId, units::Height};
 use serde::Serialize;
@@ -81,8 +86,8 @@ impl Changes {
         let missing = self.dropped.len() + self.unknown.len();
         let all = self.committed.len() + missing + self.waiting.len();
         let mut text = format!(
-            "{} transactions waited at height {}. At height {}, {} of them were committed, {} were dropped, and {} were still waiting.\n",
-            grouped(all as u64),
+            "{} waited at height {}. At height {}, {} of them were committed, {} were dropped, and {} were still waiting.\n",
+            counted(all as u64, "transaction"),
             self.from,
             self.to,
             count(&self.committed),

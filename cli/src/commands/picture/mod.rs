@@ -109,12 +109,15 @@ pub fn run(context: &Context, command: &PictureCommand) -> Result {
             height: SnapshotName::Stored(location),
             svg,
             trust,
-        } => print(
-            context,
-            &stored_picture(context, location, *trust)?,
-            svg.as_deref(),
-            &Names::of(&context.dir),
-        ),
+        } => {
+            // With --trust, the file may be of another chain, whose unit is not known.
+            let names = match trust.trust {
+                Some(_) => Names::of(&context.dir),
+                None => Names::of_chain(context),
+            };
+            let picture = stored_picture(context, location, *trust)?;
+            print(context, &picture, svg.as_deref(), &names)
+        }
         PictureCommand::Show { height, svg, trust } => read(trust, &|client, checker| {
             let height = height_of(context, checker, height, *trust)?;
             show(context, client, checker, height, svg.as_deref())

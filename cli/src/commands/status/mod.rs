@@ -180,7 +180,11 @@ fn check_answers(status: &NetworkStatus) -> Result {
 
 fn why_not_ready(node: &NodeStatus) -> Option<String> {
     match node.state {
-        State::Running => (!node.ready).then(|| "is not synced".to_owned()),
+        State::Running if node.ready => None,
+        State::Running if node.stands_still_seconds.is_some() && node.sync.is_none() => {
+            Some("gets no new blocks".into())
+        }
+        State::Running => Some("is not synced".into()),
         state => Some(format!("is {}", state.name())),
     }
 }

@@ -34,7 +34,7 @@ pub fn show(context: &Context, given: &[String]) -> Result {
             vec![
                 node.name().to_owned(),
                 name_of(peer.public_key).unwrap_or_else(|| names.show_key(&peer.public_key)),
-                visible(&peer.role).into_owned() + &stands_for.unwrap_or_default(),
+                role_text(&peer.role) + &stands_for.unwrap_or_default(),
                 if peer.outbound { "out" } else { "in" }.to_owned(),
                 visible(&peer.address).into_owned(),
                 or_dash(peer.version.as_deref().map(visible)),
@@ -48,4 +48,12 @@ pub fn show(context: &Context, given: &[String]) -> Result {
         context.out.result(&document, || table(&heads, &rows));
     }
     failure.map_or(Ok(()), |failure| Err(failure.with_details(&document)))
+}
+
+/// JSON keeps the API's word for a follower.
+fn role_text(role: &str) -> String {
+    match role {
+        "stranger" => "follower".into(),
+        role => visible(role).into_owned(),
+    }
 }

@@ -20,7 +20,7 @@ use crate::{
     testnet::{
         Member, Testnet,
         create::{self, KeepArgs, MemoryArgs, Plan, create_successor},
-        fork::{fork_plan, fork_text},
+        fork::{fork_origin_text, fork_plan},
         launch::{self, explorer_address},
         lock::LauncherLock,
         network_config, ports, process, twin,
@@ -252,11 +252,14 @@ fn create_fork(
     from: &str,
     allows_impersonation: bool,
 ) -> Result<Undone> {
+    let mut is_verified = false;
     let fork = create_successor(testnet, plan, |workspace| {
         let archive = NamedArchive::for_new_network(context, from)?;
+        is_verified = archive.origin().is_some();
         fork_plan(&archive.location, allows_impersonation, workspace)
     })?;
-    context.out.note(&fork_text(&fork.recovery));
+    let origin = fork_origin_text(&fork.recovery, is_verified);
+    context.out.note(&origin);
     Ok(fork.recovery.undone)
 }
 

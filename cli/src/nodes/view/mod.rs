@@ -8,14 +8,19 @@ pub use notes::tolerance_verdict;
 
 use super::{
     agreement::text,
-    others, remedies,
+    others,
+    remedies::{self, Advice},
     status::{NetworkStatus, NodeStatus, State},
 };
-use crate::output::{
-    Output,
-    table::{grouped, or_dash, short, table, visible},
+use crate::{
+    output::{
+        Output,
+        table::{grouped, or_dash, short, table, visible},
+    },
+    testnet::Testnet,
 };
 use ledger::{hash::StateRoot, units::Height};
+use std::path::Path;
 
 const HEADERS: [&str; 9] = [
     "NODE",
@@ -98,8 +103,28 @@ fn parts_within(status: &NetworkStatus, columns: usize) -> ViewParts {
         headline: escaped(headline),
         table,
         notes: escaped(notes),
-        remedies: escaped(remedies::lines(&status.remedies)),
+        remedies: escaped(remedy_lines(status)),
     }
+}
+
+/// One command starts a testnet whose nodes are all stopped, and have no other problem.
+fn remedy_lines(status: &NetworkStatus) -> Vec<String> {
+    let starts_testnet_node = |advice: &Advice| {
+        let command = advice.command.as_deref().unwrap_or_default();
+        command.starts_with("tintype testnet start ")
+    };
+    let dir = Path::new(&status.dir);
+    let is_down = status.remedies.len() > 1
+        && status.remedies.iter().all(starts_testnet_node)
+        && (Testnet::at(dir).members()).is_ok_and(|all| all.len() == status.remedies.len());
+    if !is_down {
+        return remedies::lines(&status.remedies);
+    }
+    let dir = remedies::quoted_path(dir);
+    vec![
+        "REMEDY  Start the testnet".into(),
+        format!("        run: tintype testnet --detach --dir {dir}"),
+    ]
 }
 
 /// The headers and the rows. The first blocks are shown only if a node lacks some.
