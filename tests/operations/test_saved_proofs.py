@@ -155,6 +155,10 @@ class Pruned(Auditor):
             (height,) = re.findall(r"incomplete.* --trust (\d+):HASH", advice)
             self.verified(answer, f"--trust {height}:{self.hashes[int(height)]}")
         self.refused(payment | {"memo": "gift"}, "verification_failed")
+        disguised = payment | {"memo": "gift", "actions": [*payment["actions"], {"kind": "unrecognized"}]}
+        self.refused(disguised, "verification_failed")
+        for kind in ("validators", "picture"):
+            self.assertEqual(self.verify(payment | self.saved[kind])[1]["error"]["code"], "bad_answer")
         denial = {"absent": self.saved["no reference"]["absent"] | {"reference": "INV-7"}}
         record = self.saved["reference"]["record"]
         denial |= {name: record[name] for name in self.saved["no reference"].keys() & record.keys()}

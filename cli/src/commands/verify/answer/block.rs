@@ -10,6 +10,9 @@ use client::api::{Block, Receipt, TransactionContent, TransactionFacts, Transact
 use ledger::{meaning::has_unrecognized, state::Code, transaction::SignedTransaction};
 use serde_json::{Value, json};
 
+/// Every release that saves proofs of transactions knows all operations up to this protocol.
+const PROTOCOL_OF_FIRST_PROOFS: u32 = 11;
+
 /// What a block with details contains besides the signed transactions and their outcomes.
 const DETAILS_NOT_PROVEN: &[&str] = &[
     "sent_transactions",
@@ -96,8 +99,10 @@ impl SavedAnswer<'_> {
         let mut proven: Value = serde_json::from_str(&proven).map_err(unreadable)?;
         let operations = signed.transaction.operations;
         // Two releases describe a transaction differently if only one knows all its operations.
+        let may_be_from_older_release = block.header.protocol_version > PROTOCOL_OF_FIRST_PROOFS;
         if let Some(fields) = proven.as_object_mut()
-            && (has_unrecognized(&operations) || self.has_unrecognized_action())
+            && (has_unrecognized(&operations)
+                || may_be_from_older_release && self.has_unrecognized_action())
         {
             fields.retain(|name, _| {
                 !["role", "actions", "memo", "code", "failure"].contains(&&**name)

@@ -158,6 +158,9 @@ impl SavedAnswer<'_> {
             "owner",
             "operations_hash",
             "absent",
+            "validators",
+            "parameters",
+            "waited_with",
         ];
         if kinds.into_iter().filter(|field| has(field)).count() > 1 {
             return Err(unreadable("it mixes several types of answer"));
