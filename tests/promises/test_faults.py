@@ -154,12 +154,33 @@ class BreakableTestnet(Scene):
         for options in ("", f"--height {paid['height']}"):
             [stopped] = program(f"verify roots {options}", 4)["left_out"]
             self.assert_has(stopped["verdict"], result="differs", evidence="attestation", height=changed["height"])
-        self.assertEqual([one["node"] for one in program("doctor", 1)["remedies"]], ["node2"])
+        doctor = program("doctor", 1)
+        self.assertEqual([one["node"] for one in doctor["remedies"]], ["node2"])
+        self.assertIn("node2", doctor["error"]["help"])
         program(status["remedies"][0]["command"].removeprefix("tintype "))
         self.wait_until_committed(paid)
         self.assertEqual(program("status --wait 60")["faults"], [])
         self.assertTrue(program("diff node0 node2")["equal"])
         program.assert_no_damage()
+
+    def test_a_follower_that_has_missed_a_divergence_learns_of_it(self):
+        program = self.program
+        program.start_testnet("--followers 1 --snapshot-interval 5 --dir hidden")
+        self.addCleanup(program, "testnet down --dir hidden")
+        (program.folder / "desk").mkdir()
+        program.write("desk/genesis.json", program.read("hidden/genesis.json"))
+        program(f"remote add api {program.url('hidden/node4')} --dir desk")
+        program("testnet stop node4 --dir hidden")
+        changed = program("testnet diverge node2 --dir hidden")
+        program("testnet start node4 --dir hidden")
+
+        def differing():
+            others = program.run("verify roots --dir desk")[1].get("others", ())
+            return [one for one in others if one["verdict"]["result"] == "differs"]
+
+        [found] = eventually("the follower serves the attestation of node2", differing)
+        self.assertEqual(found["name"], "node2")
+        self.assert_has(found["verdict"], evidence="attestation", height=changed["height"])
 
     def test_a_stalled_private_testnet_refuses_a_new_node(self):
         self.program.start_testnet("--private --validators 2 --dir private")

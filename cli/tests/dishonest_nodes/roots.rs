@@ -163,6 +163,30 @@ fn only_its_own_signature_speaks_for_a_hidden_validator() {
     }
 }
 
+#[test]
+fn a_node_without_new_blocks_cannot_show_that_a_hidden_validator_agrees() {
+    let world = World::new();
+    let claim = AttestedRoot {
+        height: Height(1),
+        root: world.chain.block(1).state_root,
+    };
+    let chain_id = world.chain.genesis.chain_id();
+    let signed = cli::api::SignedRoot::from(Attestation::new(&key(1), &chain_id, claim));
+    let url = named(&world.chain, "api", move |target, response| {
+        if target == "/v1/status" {
+            response.1["ready"] = false.into();
+        } else if target.starts_with("/v1/attestations") {
+            *response = (200, json!({"attestations": [signed]}));
+        }
+    });
+    world.program().ok(&format!("remote add api {url}"));
+    for command in ["verify roots", "status"] {
+        let (_, report) = world.run(command);
+        let unknown = json!({"result": "unknown", "reason": "absent"});
+        assert_has(&report["others"][0]["verdict"], &unknown);
+    }
+}
+
 fn without_block_1(target: &str, response: &mut (u16, Value)) {
     match target {
         "/v1/status" => response.1["earliest_block"] = 2.into(),

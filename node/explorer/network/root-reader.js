@@ -15,6 +15,8 @@ const ANSWER_MAX_MS = 3000;
 const SOURCES_MAX = 3;
 /** Further headers wait for the next round. */
 const HEADERS_MAX = 40;
+/** How many attested heights without a header are compared with the nodes that answer. */
+const PRUNED_MAX = 4;
 
 const attestation = struct({ chain: hash, height: u64, root: hash });
 
@@ -50,9 +52,12 @@ export class RootReader {
     const newest = Math.min(height, ...sources.filter((node) => node.isCurrent).map((node) => node.height));
     const snapshots = roots.comparedSnapshots(nodes).reverse();
     const disputed = ascending(nodes.flatMap((node) => differsAt(node) ?? [])).slice(0, 1);
-    const claimed = await Promise.all(nodes.map((node) => this.#readRoots(node, newest, [...disputed, ...snapshots])));
     const attested = await this.#readAttestations(nodes, sources);
-    const heights = [newest, ...[...attested.values()].map((one) => one.height), ...claimed.flatMap((one) => [...one.keys()])];
+    const signed = ascending([...attested.values()].map((one) => one.height));
+    // Nodes remember their roots for longer than they keep pruned headers.
+    const pruned = signed.filter((at) => sources.every((node) => node.earliest > at)).slice(-PRUNED_MAX);
+    const claimed = await Promise.all(nodes.map((node) => this.#readRoots(node, newest, [...disputed, ...pruned, ...snapshots])));
+    const heights = [newest, ...signed, ...claimed.flatMap((one) => [...one.keys()])];
     const headers = await this.#readHeaders([...new Set(heights)], sources);
     Object.assign(roots, { newest, headers, attested, claimed: new Map(nodes.map(({ url }, index) => [url, claimed[index]])) });
     return this.#requests;

@@ -41,6 +41,8 @@ export class Roots {
   verdicts(nodes, only) {
     const isNow = only === undefined;
     const isWanted = (/** @type {number | undefined} */ height) => isNow || height === only;
+    // A node without new blocks may have missed that a validator has diverged.
+    const isOutdated = !hasCurrentNode(nodes);
     const claims = nodes.map(({ url, public_key, answers, divergedAt, absence }) => {
       const attested = !answers && this.attested.get(public_key);
       const roots = answers || !isNow ? [...(this.claimed.get(url) ?? [])] : [];
@@ -50,7 +52,7 @@ export class Roots {
         source: answers ? 'api' : 'attestation',
         diverged_at: isWanted(divergedAt) ? divergedAt : undefined,
         is_witness: answers,
-        is_absent: isNow && Boolean(absence),
+        is_absent: isNow && (isOutdated || Boolean(absence)),
       });
     });
     const certified = Object.fromEntries([...this.headers].map(([height, header]) => [height, header.state_root]));
@@ -64,6 +66,9 @@ export class Roots {
     return heights.map((height) => ({ height, results: this.verdicts(nodes, height).map(({ result }) => result) }));
   }
 }
+
+/** @type {(nodes: NetworkNode[]) => boolean} */
+export const hasCurrentNode = (nodes) => nodes.some((node) => node.isCurrent && !node.standsStill);
 
 /** @type {(node: NetworkNode) => number | undefined} */
 export const differsAt = ({ verdict }) => (verdict.result === 'differs' ? verdict.height : undefined);

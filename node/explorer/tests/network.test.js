@@ -392,6 +392,15 @@ test('a node that stops answering is unknown, unless its attestation speaks for 
   assert.match(nodesPage(network), /node3unknown · it has stopped voting/);
 });
 
+test('an attestation shows no agreement if no node gets new blocks', () => {
+  const network = testnet(4);
+  claim(network, 10, { node0: 'r', node1: 'r', node2: 'r' });
+  kill(network, 'node3', 0);
+  network.roots.attested.set('k3', { height: 10, root: 'r' });
+  for (const name of ['node0', 'node1', 'node2']) says(network, name, { stands_still_seconds: 20 });
+  assert.match(nodesPage(network), /node3unknown · no node gets new blocks/);
+});
+
 test('both halves of a split are alive, also outside a testnet', () => {
   for (const faults of [undefined, [partition('node0,node2')]]) {
     const network = testnet(4);

@@ -326,6 +326,20 @@ test('a diverged node has a red cell that leads to the wrong entry, until it is 
   assert.equal(await page.locator('.cell.differs').count(), 0);
 });
 
+test('a stopped validator differs by its attestation, even if all nodes have pruned that block', async (t) => {
+  const { height } = await testnet.run('testnet', 'diverge', 'node2');
+  await testnet.run('testnet', 'stop', 'node2');
+  t.after(() => testnet.run('testnet', 'start', 'node2'));
+  for (const amount of [1, 2, 3]) await alice.send({ kind: 'transfer', to: bob, amount });
+  const page = await open(t, null, { isAlone: true });
+  await alterAnswers(page, (answer, { pathname }) => {
+    if (pathname === '/v1/network') answer.nodes = [];
+    if (pathname === '/v1/status') answer.earliest_block = height + 2;
+  });
+  await openAnew(page, `chain=${testnet.chain}`);
+  await shows(page, /node2.*differs at \d+ · its attestation/, '.agreement');
+});
+
 test('the page draws slow and cut links, and explains the stall until the partition is healed', async (t) => {
   t.after(() => testnet.run('testnet', 'heal'));
   const page = await open(t, '');

@@ -3,6 +3,7 @@
 import { h } from '../lib/element.js';
 import { link } from '../lib/routes.js';
 import { count, counted, duration, named } from '../lib/text.js';
+import { hasCurrentNode } from '../network/roots.js';
 import { card, proof } from './parts.js';
 
 const RESULTS = ['differs', 'unknown', 'agrees'];
@@ -61,7 +62,8 @@ function row(node, network) {
 function describe({ name, verdict, verdictTime, answers, isValidator }, network) {
   if (verdict.result === 'unknown') {
     const isSilent = verdict.reason === 'no_root' && !answers;
-    return h('span', { class: 'soft' }, 'unknown · ', isSilent ? ['no answer', isValidator && ' or attestation'] : REASONS[verdict.reason]);
+    const reason = verdict.reason === 'absent' && !hasCurrentNode(network.nodes) ? 'no node gets new blocks' : REASONS[verdict.reason];
+    return h('span', { class: 'soft' }, 'unknown · ', isSilent ? ['no answer', isValidator && ' or attestation'] : reason);
   }
   const { result, height, evidence, compared_with } = verdict;
   const text = `${result} at ${count(height)}`;

@@ -77,7 +77,11 @@ pub fn run(context: &Context) -> Result {
     checks.extend(upgrade_advice(&members));
     let folders = Vec::from_iter(members.iter().map(|member| check_folder(member, chain)));
     let faults = folders.iter().map(FolderChecks::faults).collect();
-    let (nodes, others) = Poller::poll_members(&context.dir, &members, faults);
+    let (nodes, others, certificate_fault) = Poller::poll_members(&context.dir, &members, faults);
+    checks.extend(certificate_fault.map(|fault| {
+        let help = "run `tintype verify chain`".into();
+        Check::new("certificates", Err((fault, help)))
+    }));
     let mut verdicts = Vec::from_iter(nodes.iter().map(|node| (&*node.name, &node.verdict)));
     verdicts.extend(others.iter().map(|node| (&*node.name, &node.verdict)));
     let difference = text::difference(&verdicts);
@@ -120,7 +124,9 @@ pub fn run(context: &Context) -> Result {
         let lines: String = lines.map(|line| format!("\n{}", visible(&line))).collect();
         table(&["STATUS", "CHECK", "RESULT"], &rows) + &lines
     };
-    let Some(first) = checks.iter().find(|check| !check.ok) else {
+    // A divergence comes first, because it may be the cause of other failures.
+    let failed_checks = checks.iter().filter(|check| !check.ok);
+    let Some(first) = failed_checks.min_by_key(|check| check.verdict.is_none()) else {
         context.out.result(&document, text);
         return Ok(());
     };

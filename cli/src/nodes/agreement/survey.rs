@@ -201,6 +201,12 @@ impl<'a> Survey<'a> {
         certified.or_else(|| self.claimed_heights().pop_last())
     }
 
+    /// The nodes that follow the chain. Others may have missed that a validator has diverged.
+    fn current_sources(&self) -> impl Iterator<Item = &AnsweringNode> {
+        let answering = self.nodes.iter().filter_map(SurveyedNode::answer);
+        answering.filter(|one| one.document.status.ready && one.document.status.spaces.is_empty())
+    }
+
     fn add_attestations(&mut self) {
         let keys = Vec::from_iter(self.nodes.iter().map(|one| self.hidden_key(&one.node)));
         let wanted = BTreeSet::from_iter(keys.iter().flatten().copied());
@@ -209,8 +215,9 @@ impl<'a> Survey<'a> {
         };
         let sources = self.sources(height);
         let attested = hidden::attested_roots(&wanted, height, &sources);
-        let absent = sources
-            .iter()
+        let has_current_source = self.current_sources().next().is_some();
+        let absent = self
+            .current_sources()
             .find_map(|one| one.document.absence.absent_validators.clone());
         for (node, key) in self.nodes.iter_mut().zip(keys) {
             let Some(key) = key else { continue };
@@ -222,6 +229,7 @@ impl<'a> Survey<'a> {
             node.claims.is_absent = node.node.role == ComparisonRole::Skipped
                 || match self.options.height {
                     Some(only) => claim.height < only,
+                    None if !has_current_source => true,
                     None => absent.iter().flatten().any(|one| one.public_key == key),
                 };
         }
@@ -353,6 +361,9 @@ impl<'a> Survey<'a> {
             UnknownReason::NoRoot => refusal.to_owned(),
             UnknownReason::Absent if self.options.height.is_some() => {
                 format!("{refusal}; its attestation is for height {highest}")
+            }
+            UnknownReason::Absent if self.current_sources().next().is_none() => {
+                format!("{refusal}; no node that answers gets new blocks")
             }
             UnknownReason::Absent => format!("{refusal}; it has stopped voting"),
             UnknownReason::NothingToCompare => format!("no other node has height {highest}"),

@@ -169,6 +169,8 @@ impl NodeVerdict {
             return self.why.clone().unwrap_or_default();
         };
         let source = match (compared.evidence, compared.compared_with) {
+            // The node has halted, so its own height does not tell the age.
+            (_, RootReference::Alarm) if self.block_time.is_none() => return "its alarm".into(),
             (_, RootReference::Alarm) => "its alarm",
             (RootSource::Api, _) => "its API",
             (RootSource::Attestation, _) => "its attestation",

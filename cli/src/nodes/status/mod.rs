@@ -183,12 +183,12 @@ impl Poller {
     }
 
     /// The status of nodes whose folders have these faults, whatever the state of `dir` around them.
-    /// Also returns the other validators, as these nodes know them.
+    /// Also returns the other validators, as these nodes know them, and any false certificate.
     pub fn poll_members(
         dir: &Path,
         members: &[Member],
         faults: Vec<Vec<FolderFault>>,
-    ) -> (Vec<NodeStatus>, Vec<OtherNode>) {
+    ) -> (Vec<NodeStatus>, Vec<OtherNode>, Option<String>) {
         let known = Vec::from_iter(members.iter().map(|member| match member.dir.path() == dir {
             true => KnownNode::Own(member.clone()),
             false => KnownNode::OfTestnet(member.clone()),
@@ -212,7 +212,7 @@ impl Poller {
         let (comparison, others) = others::compare_all(&selection, selected, poller.chain, options);
         poller.diagnose(&selection.nodes, &mut nodes, &comparison, faults);
         blame_differing_nodes(&mut nodes, &others);
-        (nodes, others)
+        (nodes, others, comparison.certificate_fault)
     }
 
     /// The client with which the last poll has asked this node.

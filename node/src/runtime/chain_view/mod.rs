@@ -322,6 +322,11 @@ impl ChainView {
         lock(&self.attestations).is_worth_checking(node, height, newest)
     }
 
+    /// See [`Attestations::may_repeat_divergence`].
+    pub fn may_repeat_divergence(&self, attestation: &Attestation) -> bool {
+        lock(&self.attestations).may_repeat_divergence(attestation)
+    }
+
     /// Compares the root that a validator attests with this node's own.
     pub fn record_attestation(&self, attestation: Attestation, alarms: &Alarms) {
         let difference = lock(&self.attestations).record(attestation);

@@ -18,8 +18,18 @@ use ledger::{
     units::Height,
 };
 use node_network::{FetchVerdict, NetworkInput};
-use p2p::{Channel, Fault};
-use std::{cmp::Reverse, collections::BinaryHeap, sync::Arc, time::Instant};
+use p2p::{Channel, Fault, Network};
+use std::{
+    cmp::Reverse,
+    collections::BinaryHeap,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+/// How often a diverged node tries to repeat its attestation. Gossipsub refuses it as a duplicate
+/// until another message clears its cache, which the attestations of the next snapshot do.
+const REPEAT_DIVERGENCE_AFTER: Duration =
+    p2p::DUPLICATE_CACHE_TIME.saturating_add(Duration::from_secs(5));
 
 #[derive(Default)]
 pub struct Timers(BinaryHeap<Reverse<(Instant, Timer)>>);
@@ -44,6 +54,8 @@ pub struct EffectHandler {
     unsent: Vec<NetworkInput>,
     /// Whether a certificate has contained this node's vote since its start.
     has_voted: bool,
+    /// The attestation with which this node has diverged, and when it was last published.
+    divergence: Option<(Attestation, Instant)>,
     key: SecretKey,
 }
 
@@ -54,6 +66,7 @@ impl EffectHandler {
             timers: Timers::default(),
             unsent: Vec::new(),
             has_voted: false,
+            divergence: None,
             services,
             key,
         }
@@ -168,7 +181,7 @@ impl EffectHandler {
         self.services.snapshots.record_pause(begun.elapsed());
     }
 
-    fn alarm(&self, alarm: Alarm) {
+    fn alarm(&mut self, alarm: Alarm) {
         if matches!(alarm, Alarm::Diverged { .. }) {
             self.services.snapshots.discard_scratch();
         }
@@ -179,13 +192,24 @@ impl EffectHandler {
         } = &alarm
         {
             // This tells the other nodes at once, without waiting for a snapshot height.
-            self.attest(*height, *root);
+            self.divergence = Some((self.attest(*height, *root), Instant::now()));
         }
         self.services.alarms.raise(alarm);
     }
 
+    /// A diverged node has halted, so it attests no later height. Without a repeat, a peer that was
+    /// disconnected or has restarted would never learn of the divergence.
+    pub fn repeat_divergence(&mut self, now: Instant) {
+        if let Some((attestation, published_at)) = &mut self.divergence
+            && now >= *published_at + REPEAT_DIVERGENCE_AFTER
+        {
+            *published_at = now;
+            publish_attestation(&self.services.network, attestation);
+        }
+    }
+
     /// Publishes this node's state root at a height.
-    fn attest(&self, height: Height, root: StateRoot) {
+    fn attest(&self, height: Height, root: StateRoot) -> Attestation {
         let claim = AttestedRoot { height, root };
         let (id, signer) = (&self.services.id, self.services.signer.as_ref());
         let attestation = match signer.and_then(|signer| signer.sign(&Signable::Root(claim))) {
@@ -196,10 +220,14 @@ impl EffectHandler {
             },
             None => Attestation::new(&self.key, &id.chain_id, claim),
         };
-        let bytes = codec::encode(&attestation);
-        self.services.chain.keep_attestation(attestation);
-        if let Err(error) = self.services.network.publish(Channel::Attestations, bytes) {
-            tracing::warn!(%error, "cannot publish this node's state root");
-        }
+        self.services.chain.keep_attestation(attestation.clone());
+        publish_attestation(&self.services.network, &attestation);
+        attestation
+    }
+}
+
+fn publish_attestation(network: &Network, attestation: &Attestation) {
+    if let Err(error) = network.publish(Channel::Attestations, codec::encode(attestation)) {
+        tracing::warn!(%error, "cannot publish this node's state root");
     }
 }

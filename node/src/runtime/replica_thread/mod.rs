@@ -84,6 +84,7 @@ impl ReplicaThread {
             self.update_pace()?;
             let now = Instant::now();
             self.publish_obstacles(now);
+            self.effects.repeat_divergence(now);
             let due = self.effects.timers.first();
             let wait = due.map_or(POLL_INTERVAL, |at| {
                 at.saturating_duration_since(now).min(POLL_INTERVAL)

@@ -8,7 +8,12 @@
 //! Everything is bounded: the heights that can be compared, the nodes, the attestations stored for each node, and the attestations
 //! checked for each node.
 
-use ledger::{envelope::Attestation, hash::StateRoot, keys::PublicKey, units::Height};
+use ledger::{
+    envelope::{Attestation, AttestedRoot},
+    hash::StateRoot,
+    keys::PublicKey,
+    units::Height,
+};
 use std::collections::BTreeMap;
 
 /// How many of this node's own roots are remembered. Every height is, since a node that has diverged attests its root at once.
@@ -81,13 +86,26 @@ impl Attestations {
 
     /// Whether an attestation is worth verifying while this node is at height `newest`. Honest nodes attest each height once, in
     /// ascending order. So a node can make others verify one attestation for each new block, and those for the heights within reach once.
+    /// A node's first attestation may be older, because a diverged node repeats its last one.
     pub fn is_worth_checking(&self, node: &PublicKey, height: Height, newest: Height) -> bool {
         let is_within_reach = height.0.abs_diff(newest.0) <= HEIGHTS_MAX as u64;
         let last = self
             .attested_roots
             .get(node)
             .and_then(BTreeMap::last_key_value);
-        is_within_reach && last.is_none_or(|(last, _)| height > *last)
+        match last {
+            Some((last, _)) => is_within_reach && height > *last,
+            None => is_within_reach || height < newest,
+        }
+    }
+
+    /// Whether this is a node's newest attestation, and is not known to agree with this node: the
+    /// root differs, or this node cannot compare it any more.
+    pub fn may_repeat_divergence(&self, attestation: &Attestation) -> bool {
+        let AttestedRoot { height, root } = attestation.claim;
+        let of_node = self.attested_roots.get(&attestation.node);
+        let newest = of_node.and_then(|all| all.values().next_back());
+        newest == Some(attestation) && self.own.get(&height) != Some(&root)
     }
 
     /// Records an attestation whose signature was verified.

@@ -78,12 +78,27 @@ fn a_node_can_attest_each_height_once_and_only_near_this_nodes_height() {
             }
         }
     }
-    assert_eq!(checked, 2 * HEIGHTS_MAX + 1);
+    // The first one may be older, as that of a node that has diverged long ago.
+    assert_eq!(checked, 1 + 2 * HEIGHTS_MAX + 1);
     assert!(
         !attestations.is_worth_checking(&node(1), newest, newest),
         "it is late"
     );
     assert!(attestations.is_worth_checking(&node(2), newest, newest));
+}
+
+#[test]
+fn only_a_newest_attestation_that_may_differ_is_repeated() {
+    let mut attestations = Attestations::default();
+    attestations.record_own(Height(10), RIGHT);
+    let (right, wrong) = (attested(node(1), 10, RIGHT), attested(node(2), 10, WRONG));
+    assert!(!attestations.may_repeat_divergence(&wrong), "not verified");
+    attestations.record(right.clone());
+    attestations.record(wrong.clone());
+    assert!(!attestations.may_repeat_divergence(&right));
+    assert!(attestations.may_repeat_divergence(&wrong));
+    attestations.record(attested(node(2), 20, RIGHT));
+    assert!(!attestations.may_repeat_divergence(&wrong));
 }
 
 #[test]

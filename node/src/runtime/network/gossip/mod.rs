@@ -154,21 +154,27 @@ fn check_attestation(context: &GossipContext<'_>, alarms: &Alarms, gossip: &Goss
     if !chain.is_validator(&node) {
         return context.drop_gossip(gossip, DropReason::UnknownSigner);
     }
+    let forward = || {
+        let from = context.network.key_of(gossip.from);
+        let forwards = context
+            .driver
+            .read(|core, _| core.forwards_attestation(&from, &node));
+        let verdict = match forwards {
+            true => Verdict::Accept,
+            false => Verdict::Keep,
+        };
+        context.network.verdict(gossip.id, gossip.from, verdict);
+    };
+    // Nodes behind this one may have missed it. Gossip's duplicate cache bounds the rate of repeats.
+    if chain.may_repeat_divergence(attestation.claim()) {
+        return forward();
+    }
     if !chain.needs_attestation(&node, height) {
         return context.drop_gossip(gossip, DropReason::Superfluous);
     }
     let Ok(attestation) = attestation.verify(&context.id.chain_id) else {
         return context.drop_gossip(gossip, DropReason::Forged);
     };
-    let from = context.network.key_of(gossip.from);
-    let verdict = if context
-        .driver
-        .read(|core, _| core.forwards_attestation(&from, &node))
-    {
-        Verdict::Accept
-    } else {
-        Verdict::Keep
-    };
-    context.network.verdict(gossip.id, gossip.from, verdict);
+    forward();
     chain.record_attestation(attestation, alarms);
 }
