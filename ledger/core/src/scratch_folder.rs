@@ -23,7 +23,19 @@ use std::{
 pub struct ScratchFolder {
     memory: StateMemory,
     /// Oldest first.
-    saved: Mutex<Vec<SavedTree>>,
+    saved: Mutex<Vec<Saved>>,
+}
+
+struct Saved {
+    pieces: SavedTree,
+    /// False after a failed write of the index. Such a write may still leave one, so the pieces stay.
+    has_index: bool,
+}
+
+impl Saved {
+    fn root(&self) -> StateRoot {
+        self.pieces.tree.root()
+    }
 }
 
 impl ScratchFolder {
@@ -45,7 +57,10 @@ impl ScratchFolder {
             && let pieces = lists.iter().flat_map(|(_, pieces)| pieces)
             && file.continue_earlier(earlier, pieces.map(|(_, extent)| *extent))?
         {
-            saved = memory.reopen(lists);
+            saved = memory.reopen(lists).map(|pieces| Saved {
+                pieces,
+                has_index: true,
+            });
         } else {
             file.remove_earlier()?;
         }
@@ -58,30 +73,40 @@ impl ScratchFolder {
     /// The saved state with this root.
     pub fn tree(&self, root: StateRoot) -> Option<Tree> {
         let saved = self.saved();
-        let found = saved.iter().find(|saved| saved.tree.root() == root);
-        found.map(|saved| saved.tree.clone())
+        let found = saved.iter().find(|saved| saved.root() == root);
+        found.map(|saved| saved.pieces.tree.clone())
     }
 
     /// Saves a state durably, unless it fits into memory. The states that were saved before stay
     /// until [`Self::keep_only`]. The writes leave the disk free half of the time.
     pub fn save(&self, tree: &Tree) -> Result<()> {
         let is_needed = self.memory.spare_bytes(tree.totals()).is_none();
-        let is_needed = is_needed && self.tree(tree.root()).is_none();
         let Some(file) = file_of(&self.memory).filter(|_| is_needed) else {
             return Ok(());
         };
         let mut all = self.saved();
-        let saved = paced(|| self.memory.save(tree, all.last()));
-        let lists = saved.lists();
-        // A write that fails may still leave the index.
-        all.push(saved);
-        file.write_index(tree.root(), &lists)
+        let earlier = all.iter().position(|saved| saved.root() == tree.root());
+        let position = earlier.unwrap_or_else(|| {
+            let newest = all.last().map(|saved| &saved.pieces);
+            let pieces = paced(|| self.memory.save(tree, newest));
+            all.push(Saved {
+                pieces,
+                has_index: false,
+            });
+            all.len() - 1
+        });
+        let saved = &mut all[position];
+        if !saved.has_index {
+            file.write_index(tree.root(), &saved.pieces.lists())?;
+            saved.has_index = true;
+        }
+        Ok(())
     }
 
     /// Frees what only saved states with another root need.
     pub fn keep_only(&self, root: Option<StateRoot>) -> Result<()> {
         let mut all = self.saved();
-        let is_kept = |one: &SavedTree| Some(one.tree.root()) == root;
+        let is_kept = |one: &Saved| Some(one.root()) == root;
         if let Some(file) = file_of(&self.memory).filter(|_| !all.iter().all(is_kept)) {
             file.remove_indexes(root)?;
             all.retain(is_kept);
@@ -94,7 +119,7 @@ impl ScratchFolder {
         file_of(&self.memory).inspect(|file| file.remove_name());
     }
 
-    fn saved(&self) -> MutexGuard<'_, Vec<SavedTree>> {
+    fn saved(&self) -> MutexGuard<'_, Vec<Saved>> {
         self.saved.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

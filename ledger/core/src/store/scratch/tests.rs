@@ -193,6 +193,20 @@ fn no_index_names_pieces_that_are_not_durable() {
 }
 
 #[test]
+fn a_state_whose_saving_has_failed_is_saved_by_the_next_attempt() {
+    let dir = tempfile::tempdir().unwrap();
+    let tree = large();
+    {
+        let (_, folder) = start(dir.path(), None);
+        let _fault = fault::fail(disk::Op::Sync, 0, 5);
+        folder.save(&tree).unwrap_err();
+        folder.save(&tree).unwrap();
+    }
+    let saved = start(dir.path(), Some(tree.root())).1.tree(tree.root());
+    assert_same(&saved.unwrap(), &tree);
+}
+
+#[test]
 fn a_start_removes_what_it_cannot_use_and_no_file_of_others() {
     fn write_index(index: &Path, version: u32, change: impl Fn(&mut Vec<Extent>)) {
         let (_, mut lists): (u32, _) = frames::read(&mut File::open(index).unwrap()).unwrap();
