@@ -71,6 +71,15 @@ class FirstMinutes(Scene):
         ):
             self.assertIn(f"`tintype {meant}`", self.program(typed, 2)["error"]["help"])
 
+    def test_deleting_a_snapshot_leads_to_the_setting(self):
+        advice = self.program("snapshot delete 5", 2)["error"]["help"]
+        self.assertIn("snapshots.keep", advice)
+        self.assertNotIn("tx delete", advice)
+
+    def test_a_file_has_no_new_bytes(self):
+        self.assertIn("new bytes", text_of(self.program, f"snapshot show {self.height}"))
+        self.assertRegex(text_of(self.program, "snapshot show archive"), r"(?m)^bytes .*\nstored bytes ")
+
     def test_an_intact_archive_is_not_called_unreadable(self):
         done = self.program.execute("restore archive --dry-run --dir new --validator-key testnet/node0/key")
         self.assertNotRegex(done.stdout + done.stderr, b"cannot|damaged")
@@ -106,6 +115,8 @@ class FirstMinutes(Scene):
         self.assertIn(b"continues chain", forked.stderr)
         self.assertNotIn(b"not checked", forked.stderr)
         program("testnet down --dir fork")
+        self.assertIn("`tintype testnet", program("status --dir fork", 5)["error"]["help"])
+        self.assertNotIn("node0", program("status --dir fork", 5)["error"]["help"])
         shown = program.execute("testnet status --dir fork").stdout.decode()
         [command] = re.findall(r": tintype (.*)", shown)
         program(command)

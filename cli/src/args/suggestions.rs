@@ -8,6 +8,8 @@ use clap::{
 use std::ffi::OsString;
 
 const SUGGESTIONS_MAX: usize = 4;
+/// No command deletes a snapshot, and `tx delete` would be bad advice.
+const DELETING: [&str; 4] = ["delete", "remove", "rm", "prune"];
 /// Words that other tools use: the command that they follow (if it matters), the words, and the
 /// command that does the same here.
 const SYNONYMS: &[(Option<&str>, &str, &str)] = &[
@@ -47,7 +49,7 @@ const SYNONYMS: &[(Option<&str>, &str, &str)] = &[
     (None, "pay send", "tx transfer"),
 ];
 
-pub(super) fn with_nested_commands(mut error: Error, cli: &Command, typed: &[OsString]) -> Error {
+pub(super) fn with_nested_commands(error: Error, cli: &Command, typed: &[OsString]) -> Error {
     let word = match error.get(ContextKind::InvalidSubcommand) {
         Some(ContextValue::String(word)) if error.kind() == ErrorKind::InvalidSubcommand => word,
         _ => return error,
@@ -60,6 +62,10 @@ pub(super) fn with_nested_commands(mut error: Error, cli: &Command, typed: &[OsS
         .filter_map(|name| cli.find_subcommand(name))
         .last()
         .map(Command::get_name);
+    if typed_parent == Some("snapshot") && DELETING.contains(&word.as_str()) {
+        let tip = "a node deletes its old snapshots; `snapshots.keep` in its tintype.toml sets how many stay";
+        return with_tips(error, vec![tip.into()]);
+    }
     let synonyms = SYNONYMS.iter().filter(|(parent, words, _)| {
         (parent.is_none() || *parent == typed_parent) && words.split(' ').any(|one| one == word)
     });
@@ -72,9 +78,13 @@ pub(super) fn with_nested_commands(mut error: Error, cli: &Command, typed: &[OsS
             paths.push(format!("{} {word}", parent.get_name()));
         }
     }
-    if !paths.is_empty() {
-        let tip = |path| StyledStr::from(format!("did you mean `tintype {path}`?"));
-        let tips = paths.iter().take(SUGGESTIONS_MAX).map(tip).collect();
+    let tip = |path| StyledStr::from(format!("did you mean `tintype {path}`?"));
+    let tips = paths.iter().take(SUGGESTIONS_MAX).map(tip).collect();
+    with_tips(error, tips)
+}
+
+fn with_tips(mut error: Error, tips: Vec<StyledStr>) -> Error {
+    if !tips.is_empty() {
         error.remove(ContextKind::SuggestedSubcommand);
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(tips));
     }

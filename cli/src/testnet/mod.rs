@@ -297,6 +297,12 @@ pub fn not_running(name: &str) -> Failure {
     .help(format!("start it with `tintype testnet start {name}`"))
 }
 
+/// The failure if a command needs any one node, and all have stopped.
+pub fn all_stopped() -> Failure {
+    Failure::failed("not_running", "the testnet's nodes have stopped")
+        .help("see why with `tintype doctor`")
+}
+
 /// Whether a name could be mistaken for an address or a prefix of one.
 pub fn looks_like_address(name: &str) -> bool {
     name.len() >= PREFIX_DIGITS_MIN && name.chars().all(|c| c.is_ascii_hexdigit())

@@ -13,7 +13,7 @@ use crate::{
         interrupt::StopSignals,
         table::{counted, fields},
     },
-    testnet::{launch::explorer_address, not_running},
+    testnet::{all_stopped, launch::explorer_address},
 };
 use client::{
     Client, ErrorKind, ProofChecker, SpaceRecords, api, get_picture, get_pictures, get_records,
@@ -208,7 +208,7 @@ impl Stage<'_> {
         });
         let records = self.demo.records().into_iter();
         operations.extend(records.map(|(key, text)| put(&key, text, None)));
-        let node = self.node(0).ok_or_else(|| not_running("every node"))?;
+        let node = self.node(0).ok_or_else(all_stopped)?;
         payer.send(&node, &operations)?;
         Ok(participants)
     }

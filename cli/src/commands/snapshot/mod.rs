@@ -189,7 +189,7 @@ fn show(context: &Context, client: &Client, height: SnapshotHeight, trust: &Trus
     let answer: api::SnapshotDetail = client.get(&paths::snapshot(&height))?;
     let trust = trust.given()?.or_else(|| trust.resolve(context).ok());
     let report = CheckedSnapshot::of(trust, client, &answer)?;
-    context.out.result(&report, || report.text());
+    context.out.result(&report, || report.text("new bytes"));
     Ok(())
 }
 
@@ -207,7 +207,7 @@ fn show_stored(context: &Context, location: &str, trust: &TrustArgs) -> Result {
         new_bytes: stored_bytes,
         verified: true,
     };
-    context.out.result(&report, || report.text());
+    context.out.result(&report, || report.text("stored bytes"));
     Ok(())
 }
 
@@ -309,7 +309,8 @@ impl CheckedSnapshot {
         })
     }
 
-    fn text(&self) -> String {
+    /// `size_label` names `new_bytes`. A file shares no chunks with an earlier snapshot.
+    fn text(&self, size_label: &str) -> String {
         let figure = |known: Option<u64>| or_dash(known.map(grouped));
         let row = |c: &Chunk| vec![c.hash.to_string(), figure(c.entries), figure(c.bytes)];
         let rows: Vec<Vec<String>> = self.chunks.iter().map(row).collect();
@@ -325,7 +326,7 @@ impl CheckedSnapshot {
             ("entries", grouped(self.entries)),
             ("chunks", grouped(self.chunks.len() as u64)),
             ("bytes", grouped(self.bytes)),
-            ("new bytes", grouped(self.new_bytes)),
+            (size_label, grouped(self.new_bytes)),
             ("verified", verified.into()),
         ]);
         format!("{head}{}", table(&["CHUNK", "ENTRIES", "BYTES"], &rows))

@@ -169,7 +169,11 @@ fn check_answers(status: &NetworkStatus) -> Result {
             let unknown = || Failure::unreachable(message);
             node.failure.clone().unwrap_or_else(unknown)
         });
-        return Err(none_answers(&failures.collect::<Vec<_>>()));
+        let failure = none_answers(&failures.collect::<Vec<_>>());
+        return Err(match view::is_testnet_down(status) {
+            true => failure.help("start the testnet with `tintype testnet`"),
+            false => failure,
+        });
     }
     match troubles(status, |node| node.other_chain_text(status.chain_id)) {
         None => Ok(()),

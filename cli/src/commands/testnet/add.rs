@@ -347,8 +347,7 @@ pub(super) fn approve(
 /// Makes the new node a validator, and waits until it is one.
 fn make_validator(context: &Context, member: &Member, others: &[Client]) -> Result {
     let public_key = member.dir.key()?.public_key();
-    let client = best_client(others.to_vec())
-        .ok_or_else(|| crate::testnet::not_running("every other node"))?;
+    let client = best_client(others.to_vec()).ok_or_else(crate::testnet::all_stopped)?;
     let client = &client;
     let state = &ChangeState::of(context, client, None)?;
     let least = state.latest().iter().map(|v| v.power).min();

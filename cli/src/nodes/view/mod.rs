@@ -107,20 +107,24 @@ fn parts_within(status: &NetworkStatus, columns: usize) -> ViewParts {
     }
 }
 
-/// One command starts a testnet whose nodes are all stopped, and have no other problem.
-fn remedy_lines(status: &NetworkStatus) -> Vec<String> {
+/// Whether all nodes of a testnet are stopped, and have no other problem.
+pub(crate) fn is_testnet_down(status: &NetworkStatus) -> bool {
     let starts_testnet_node = |advice: &Advice| {
         let command = advice.command.as_deref().unwrap_or_default();
         command.starts_with("tintype testnet start ")
     };
     let dir = Path::new(&status.dir);
-    let is_down = status.remedies.len() > 1
+    status.remedies.len() > 1
         && status.remedies.iter().all(starts_testnet_node)
-        && (Testnet::at(dir).members()).is_ok_and(|all| all.len() == status.remedies.len());
-    if !is_down {
+        && (Testnet::at(dir).members()).is_ok_and(|all| all.len() == status.remedies.len())
+}
+
+/// One command starts a testnet that is down.
+fn remedy_lines(status: &NetworkStatus) -> Vec<String> {
+    if !is_testnet_down(status) {
         return remedies::lines(&status.remedies);
     }
-    let dir = remedies::quoted_path(dir);
+    let dir = remedies::quoted_path(Path::new(&status.dir));
     vec![
         "REMEDY  Start the testnet".into(),
         format!("        run: tintype testnet --detach --dir {dir}"),
