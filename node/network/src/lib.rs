@@ -347,7 +347,8 @@ impl NetworkCore {
                 let due = self.relay.defer_fetch(all);
                 self.downloads.want_proposed(due, now, effects);
             }
-            NetworkCommand::FetchBlocks(missing) if self.relay.brings_block(missing.from, now) => {}
+            NetworkCommand::FetchBlocks(missing)
+                if self.relay.brings_whole_block(missing.from, now) => {}
             NetworkCommand::FetchBlocks(mut missing) => {
                 missing
                     .holders

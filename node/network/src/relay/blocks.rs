@@ -35,6 +35,9 @@ struct QueuedDecision {
     block: DecidedBlock,
     from: PublicKey,
     arrived_at: Duration,
+    /// Whether it came before this node followed the feeds, which then have not brought its
+    /// transactions.
+    precedes_feeds: bool,
     /// Whether the replica has got it.
     is_released: bool,
     /// When the fetch of its missing transactions began.
@@ -137,6 +140,7 @@ impl Relay {
             block: block.clone(),
             from,
             arrived_at: now,
+            precedes_feeds: self.is_behind || queue.fed_at.is_none(),
             is_released: false,
             fetches_since: None,
             empty_answers: 0,
@@ -218,8 +222,15 @@ impl Relay {
         queue.deferred.take().map(|(missing, _)| missing)
     }
 
-    /// Whether the feed is bringing this block, so that fetching it would only add load.
-    pub fn brings_block(&self, height: Height, now: Duration) -> bool {
+    /// Whether the feeds are bringing this block and its transactions, so that fetching it would
+    /// only add load. To fetch the transactions of one block after the other is hardly faster than
+    /// a busy chain, so a new node would take seconds to catch up.
+    pub fn brings_whole_block(&self, height: Height, now: Duration) -> bool {
+        let queued = self.blocks.queued.get(&height);
+        self.brings_block(height, now) && queued.is_none_or(|one| !one.precedes_feeds)
+    }
+
+    fn brings_block(&self, height: Height, now: Duration) -> bool {
         let is_recent = |at: Duration| now < at + SILENCE_MAX;
         match self.blocks.queued.range(height..).next() {
             Some((first, one)) => {
