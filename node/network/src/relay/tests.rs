@@ -6,12 +6,20 @@ use crate::{
     Fetched, HEARTBEAT_VERSION, Needs,
     envelope_sender::LinkPriority,
     feed::{FeedPosition, FeedPurpose, PATH_NODES_MAX},
+    packet::DecidedBlock,
 };
 use ledger::{
+    certificate::{BlockProposal, Certificate, Vote, VoteKind},
     envelope::EnvelopeId,
-    test_chain::{key, keys, validator_set},
+    hash::{BlockHash, ChainId},
+    keys::Signature,
+    test_chain::{header, key, keys, validator_set},
+    units::Round,
 };
-use replica::Forwarding;
+use replica::{
+    Forwarding,
+    message::{CompactBlock, Message, SignedProposal, SignedVote, VoteSet},
+};
 use std::{collections::BTreeSet, ops::Range};
 
 /// Nodes 1 to 4 are the validators.
@@ -254,4 +262,67 @@ fn a_backlog_excuses_only_a_configured_upstream() {
         relay.update(relays.now);
         assert_eq!(relay.upstream == before, is_configured);
     }
+}
+
+/// Relays do not verify, so the signatures are blank.
+fn decided(height: u64) -> (DecidedBlock, Certificate) {
+    let (round, block, signature) = (Round(0), BlockHash([9; 32]), Signature([0; 64]));
+    let compact = CompactBlock {
+        header: header(ChainId([1; 32]), height, &keys(1, 4)),
+        transactions: Vec::new(),
+        parent_certificate: None,
+    };
+    let height = Height(height);
+    let proposal = BlockProposal {
+        height,
+        round,
+        block,
+        proof_of_lock: None,
+        proposer: key(1).address(),
+    };
+    let vote = Vote {
+        kind: VoteKind::Precommit,
+        height,
+        round,
+        block: Some(block),
+        validator: key(1).address(),
+    };
+    let signed = SignedProposal {
+        proposal,
+        signature,
+    };
+    let decided = DecidedBlock {
+        proposal: Some(Message::Proposal(signed, Box::new(compact))),
+        votes: Message::RoundEnded(VoteSet(vec![SignedVote { vote, signature }])),
+        positions: BTreeMap::new(),
+    };
+    let certificate = Certificate {
+        height,
+        round,
+        block,
+        signatures: Vec::new(),
+    };
+    (decided, certificate)
+}
+
+#[test]
+fn blocks_whose_transactions_were_sent_before_a_follower_listened_are_fetched() {
+    let mut relays = Relays::new(&pairs(1..6));
+    let (relay, now) = (relays.relays.get_mut(&5).unwrap(), relays.now);
+    let source = relay.source_of(&FeedId::Blocks).unwrap();
+    let receive = |relay: &mut Relay, height| {
+        assert!(relay.receive_block(source, &decided(height).0, now));
+    };
+    relay.begin(Height::GENESIS, now);
+    receive(relay, 1);
+    receive(relay, 2);
+    let (first, certificate) = decided(1);
+    relay.commit(&certificate, None, first.votes, now);
+    receive(relay, 3);
+    // A node that is behind asks its peers to send no transactions.
+    relay.set_condition(true, false);
+    receive(relay, 4);
+    let is_brought = [2, 3, 4].map(|height| relay.brings_whole_block(Height(height), now));
+    assert_eq!(is_brought, [false, true, false]);
+    assert!(!relay.is_catching_up(true, now));
 }
