@@ -41,7 +41,7 @@ pub struct SyncFacts<'a, P> {
     pub connected: BTreeMap<P, PublicKey>,
     /// The peers that have said what they have.
     pub peers: BTreeMap<P, PeerStatus>,
-    /// See [`replica::Replica::peers_withholding_blocks`].
+    /// The peers that were asked for the next block, and are not sending it.
     pub withholding: Vec<PublicKey>,
 }
 
