@@ -5,7 +5,7 @@ import signal
 import time
 import unittest
 
-from harness.program import TIMEOUT_SECONDS, binary, eventually, sandbox
+from harness.program import TIMEOUT_SECONDS, binary, eventually, sandbox, suspend
 
 BATCHES, RECORDS, VALUE_BYTES = 8, 4, 60_000
 
@@ -33,7 +33,7 @@ class FollowedSpace(unittest.TestCase):
                 self.assertLess(time.monotonic(), deadline)
                 time.sleep(0.001)
             # The removal is due every second, and an idle chain makes a block in each.
-            follower.send_signal(signal.SIGSTOP)
+            suspend(follower)
             try:
                 program.reach("testnet/node0", program.status("testnet/node0")["height"] + 2)
             finally:

@@ -3,7 +3,7 @@
 import signal
 import subprocess
 
-from harness.program import eventually, stop
+from harness.program import eventually, stop, suspend
 from harness.scene import Scene, addresses, hurry
 
 
@@ -104,7 +104,7 @@ class Signers(Scene):
         self.goes_on("spare")
 
         # Without `plain` no height ends, so `main` is lost in the middle of one.
-        nodes["plain"].send_signal(signal.SIGSTOP)
+        suspend(nodes["plain"])
         self.await_problem("main", "the chain is stalled")
         nodes["main"].kill()
         nodes["plain"].send_signal(signal.SIGCONT)

@@ -3,7 +3,7 @@
 import json
 import signal
 
-from harness.program import eventually, request
+from harness.program import eventually, request, suspend
 from harness.scene import PAY, Backup, Network, Scene
 
 from tintype import Approve, ChangeValidator
@@ -48,7 +48,7 @@ class Pruned(Scene):
         backups = start()
         pay_and_store(backups)
         for backup in backups:
-            backup.process.send_signal(signal.SIGSTOP)
+            suspend(backup.process)
         prune_all_so_far()
         for backup in backups:
             backup.process.send_signal(signal.SIGCONT)
@@ -183,7 +183,9 @@ class WithAnArchiveNode(Scene):
         self.assertEqual([line for line in backup.lines if line["kind"] == "gap"], [])
 
         pruned = prune_all_so_far()
-        net.start("archive")
+        # Until a restart, its feed repeats the last seconds, and with them the empty blocks that it has pruned.
+        net.stop("new")
+        net.start("new", "archive")
         eventually("it has jumped", lambda: (net.get("archive", "status")["earliest_block"] or 0) > pruned)
         net.stop("new")
         self.program("verify chain --dir archive --node archive")

@@ -15,7 +15,7 @@ from urllib.request import Request
 
 import tomllib
 from harness.fixtures import set_clock
-from harness.program import HTTP, TIMEOUT_SECONDS, Program, stop
+from harness.program import HTTP, TIMEOUT_SECONDS, Program, stop, suspend
 from promises import Broken, Promise, expect
 
 from tintype import SecretKey
@@ -199,7 +199,7 @@ class Network:
         node.state = "stopped"
 
     def pause(self, node: Node) -> None:
-        node.process.send_signal(signal.SIGSTOP) if node.process else self._control("pause", node)
+        suspend(node.process) if node.process else self._control("pause", node)
         node.state = "paused"
 
     def resume(self, node: Node) -> None:

@@ -5,6 +5,7 @@ import os
 import random
 import re
 import shlex
+import signal
 import socket
 import subprocess
 import sys
@@ -87,6 +88,13 @@ def stop(process: "subprocess.Popen[str]") -> None:
             process.wait(TIMEOUT_SECONDS)
         finally:
             process.kill()
+
+
+def suspend(process: "subprocess.Popen[str]") -> None:
+    """Returns when all threads have stopped. On a busy machine, they can commit a block after the signal."""
+    process.send_signal(signal.SIGSTOP)
+    if process.returncode is None:
+        os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
 
 @dataclass

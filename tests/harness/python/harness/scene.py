@@ -22,7 +22,7 @@ from typing import Any
 from unittest.mock import patch
 
 from harness import bucket
-from harness.program import TIMEOUT_SECONDS, Program, binary, eventually, fetch, sandbox, stop
+from harness.program import TIMEOUT_SECONDS, Program, binary, eventually, fetch, sandbox, stop, suspend
 from tintype import Approve, ChangeValidator, Operation, SecretKey, TakeSnapshot, Transaction, Transfer
 
 ACCOUNTS = ("alice", "bob", "carol", "dave")
@@ -74,7 +74,7 @@ class Network:
     @contextmanager
     def paused(self, node: str) -> Iterator[None]:
         """Faster than a restart, after which a chain waits 5 s for votes to be sent again."""
-        self.running[node].send_signal(signal.SIGSTOP)
+        suspend(self.running[node])
         try:
             yield
         finally:
