@@ -1,6 +1,7 @@
 """The recipe for real money in docs/books.md gives the balances that the page states."""
 
 from bookkeeping import Books
+from harness.program import text_of
 from harness.runbooks import Section
 
 RECIPE = Section("books.md#balances-that-stand-for-real-money")
@@ -34,6 +35,11 @@ class RealMoneyWithoutDeposits(RealMoney):
             self.assertTrue(self.do(line)["repeated"])
         lines = self.do(RECIPE.command("tintype query statement"))["lines"]
         self.assertEqual([(one["reference"], one["change"]) for one in lines[1:]], [("BANK-1", -4000), ("OUT-1", 4000)])
+
+        self.program.write("paid.json", self.program("query reference customer OUT-1 --proof"))
+        shown = text_of(self.program, "verify answer paid.json")
+        self.assertRegex(shown, r"(?m)^account +tt1.*")
+        self.assertRegex(shown, r"(?ms)^paid +4,000$.*^amounts +integers as the ledger stores them")
 
 
 class RealMoneyWithDeposits(RealMoney):

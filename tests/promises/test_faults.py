@@ -120,6 +120,7 @@ class BreakableTestnet(Scene):
     def test_a_diverged_node_is_found_and_the_printed_remedy_repairs_it(self):
         program = self.program
         changed = program("testnet diverge node2")
+        self.assertNotIn(b"1 more validator may fail", program.execute("doctor").stdout)
         self.assertEqual(changed["account"], program("keys show alice")["address"])
         roots = program("verify roots", 4)
         self.assert_has(roots, agree=False, height=changed["height"])
@@ -181,6 +182,27 @@ class BreakableTestnet(Scene):
         [found] = eventually("the follower serves the attestation of node2", differing)
         self.assertEqual(found["name"], "node2")
         self.assert_has(found["verdict"], evidence="attestation", height=changed["height"])
+
+    def test_commands_with_chosen_nodes_name_a_divergence_and_their_advice_works(self):
+        program = self.program
+        program.start_testnet("--dir chosen")
+        self.addCleanup(program, "testnet down --dir chosen")
+
+        def advised(text, exit_code):
+            return program(re.search(r"`tintype ([^`]+)`", text)[1], exit_code)
+
+        roots = advised(text_of(program, "testnet diverge node2 --dir chosen"), 4)
+        self.assertEqual(advised(roots["error"]["help"], 4)["error"]["code"], "states_differ")
+
+        eventually("node0 reports it", lambda: "another state root" in str(program.status("chosen/node0")["problems"]))
+        healthy = program.execute("verify roots --node node0,node1 --dir chosen")
+        self.assertEqual(healthy.returncode, 0)
+        self.assertIn(b"reports that validator node2", healthy.stderr)
+        self.assertIn("node2", advised(healthy.stderr.decode(), 4)["error"]["message"])
+
+        error = program("tx transfer alice bob 1 --timeout 2 --node node2 --dir chosen", 1)["error"]
+        self.assertIn("node2 has diverged", error["message"])
+        self.assertEqual({one["node"] for one in advised(error["help"], 4)["remedies"]}, {"node2"})
 
     def test_a_stalled_private_testnet_refuses_a_new_node(self):
         self.program.start_testnet("--private --validators 2 --dir private")

@@ -1,5 +1,5 @@
-//! Adds to any command's failure what the local folders show: the testnet is elsewhere, has an
-//! injected fault, or lacks validators. It asks no node, and changes no error code or exit code.
+//! Adds the likely cause to any command's failure: its only node has diverged, or the testnet is
+//! elsewhere, has an injected fault or lacks validators. It changes no error code or exit code.
 
 use super::{context::Context, is_same_url, remedies::quoted_path, running_client};
 use crate::{
@@ -11,15 +11,25 @@ use crate::{
 };
 use client::{api::TestnetFault, is_node_address};
 use node::config::remotes_file;
-use std::path::{Path, PathBuf};
+use std::{
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 /// How many parents, and how many entries of the current folder, are searched for a testnet.
 const PARENTS_MAX: usize = 3;
 const ENTRIES_MAX: usize = 200;
-/// Suggested commands that always mean the testnet of the command that failed.
-const SAME_TESTNET: [&str; 6] = ["testnet", "status", "snapshot", "query", "verify", "keys"];
+/// The command has already used up its time.
+const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 
 pub fn explain(context: &Context, failure: &mut Failure) {
+    if failure.code == "timeout"
+        && let Some(name) = only_node_if_diverged(context)
+    {
+        failure.message += &format!("; {name} has diverged, and gets no new blocks");
+        let advice = "`tintype status` shows how to repair it";
+        add_help(failure, advice);
+    }
     let testnet = Testnet::at(&context.dir);
     let is_elsewhere = |node: &String| is_node_address(node) && !is_url_in(&testnet, node);
     if context.nodes.iter().any(is_elsewhere) {
@@ -29,10 +39,25 @@ pub fn explain(context: &Context, failure: &mut Failure) {
         if matches!(&*failure.code, "timeout" | "not_ready") {
             explain_stall(&testnet, failure);
         }
-        failure.help = with_option(&failure.help, &context.dir_option()).into();
+        failure.help = context.advice(&failure.help).into();
     } else if !context.dir_given && !names_chain(&context.dir) {
         explain_wrong_folder(failure);
     }
+}
+
+/// Among several nodes, a command would have left a diverged one.
+fn only_node_if_diverged(context: &Context) -> Option<String> {
+    let [node] = &context.selection().ok()?.nodes[..] else {
+        return None;
+    };
+    node.answer(STATUS_TIMEOUT).ok()?.document.status.alarm?;
+    Some(node.name().to_owned())
+}
+
+/// The earlier help stays, because it may warn against paying twice.
+fn add_help(failure: &mut Failure, advice: &str) {
+    let separator = if failure.help.is_empty() { "" } else { "; " };
+    failure.help = format!("{advice}{separator}{}", failure.help).into();
 }
 
 fn is_url_in(testnet: &Testnet, url: &str) -> bool {
@@ -109,9 +134,7 @@ fn explain_stall(testnet: &Testnet, failure: &mut Failure) {
         return;
     }
     failure.message += &format!("; {}", causes.join(", "));
-    // The earlier help stays, because it may warn against paying twice.
-    let separator = if failure.help.is_empty() { "" } else { "; " };
-    failure.help = format!("run {}{separator}{}", commands.join(" and "), failure.help).into();
+    add_help(failure, &format!("run {}", commands.join(" and ")));
 }
 
 /// The validators of the genesis that do not run, if they are enough to stall the chain. `None`
@@ -130,18 +153,4 @@ fn validators_down(testnet: &Testnet) -> Option<Vec<(String, ProcessState)>> {
         }
     }
     (3 * down.len() >= validators.len() && down.len() < validators.len()).then_some(down)
-}
-
-/// Without `--dir`, the advice `tintype testnet` would create a second testnet.
-fn with_option(help: &str, option: &str) -> String {
-    let parts = help.split('`').map(|part| {
-        let command = part
-            .strip_prefix("tintype ")
-            .and_then(|rest| rest.split(' ').next());
-        match command.is_some_and(|name| SAME_TESTNET.contains(&name)) && !part.contains("--dir") {
-            true => format!("{part}{option}"),
-            false => part.to_owned(),
-        }
-    });
-    Vec::from_iter(parts).join("`")
 }

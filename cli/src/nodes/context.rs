@@ -13,6 +13,12 @@ use ledger::units::Height;
 use node::config::NodeDir;
 use std::path::{Path, PathBuf};
 
+/// Suggested commands that always mean the folder of the command that suggests them.
+const SAME_FOLDER: [&str; 11] = [
+    "diff", "doctor", "keys", "picture", "query", "remote", "snapshot", "status", "testnet", "tx",
+    "verify",
+];
+
 #[derive(Clone, Debug)]
 pub struct Context {
     pub out: Output,
@@ -45,6 +51,23 @@ impl Context {
             true => String::new(),
             false => format!(" --dir {}", quoted_path(&self.dir)),
         }
+    }
+
+    /// Adds [`Self::dir_option`] to the commands that a text has in backticks. Without it, the advice
+    /// `tintype testnet` would create a second testnet.
+    pub fn advice(&self, text: &str) -> String {
+        let option = self.dir_option();
+        let parts = text.split('`').map(|part| {
+            let command = part
+                .strip_prefix("tintype ")
+                .and_then(|rest| rest.split(' ').next());
+            match command.is_some_and(|name| SAME_FOLDER.contains(&name)) && !part.contains("--dir")
+            {
+                true => format!("{part}{option}"),
+                false => part.to_owned(),
+            }
+        });
+        Vec::from_iter(parts).join("`")
     }
 
     /// The default name of a node in `dir`.

@@ -366,6 +366,20 @@ mod tests {
     }
 
     #[test]
+    fn a_node_without_blocks_is_not_told_that_the_others_are_behind() {
+        let nodes = [
+            with("a", 20..=30, 99),
+            with("b", 20..=30, 99),
+            with("c", 0..=0, 99),
+        ];
+        let roots = compare(&nodes, None).unwrap();
+        assert_eq!(
+            roots.nodes[2].verdict.why.as_deref(),
+            Some("it has no block yet")
+        );
+    }
+
+    #[test]
     fn a_node_without_a_common_height_is_named() {
         let mut nodes = vec![
             with("a", 20..=30, 99),

@@ -14,11 +14,12 @@ use crate::{
         remedies::{self, Advice},
         remotes,
         status::{NodeStatus, Poller, State},
-        view::tolerance_verdict,
+        view::{has_diverged_validator, tolerance_verdict},
     },
     output::table::{table, visible},
     testnet::{Member, Testnet, create::now, saved::last_block},
 };
+use client::api::Absence;
 use ledger::{hash::ChainId, protocol::Rules, state::long::is_large};
 use node::config::NodeDir;
 use serde::Serialize;
@@ -85,8 +86,13 @@ pub fn run(context: &Context) -> Result {
     let mut verdicts = Vec::from_iter(nodes.iter().map(|node| (&*node.name, &node.verdict)));
     verdicts.extend(others.iter().map(|node| (&*node.name, &node.verdict)));
     let difference = text::difference(&verdicts);
+    let has_diverged = has_diverged_validator(&nodes, &others);
     let mut remedies = Vec::new();
-    for ((member, folder), node) in members.iter().zip(folders).zip(nodes) {
+    for ((member, folder), mut node) in members.iter().zip(folders).zip(nodes) {
+        // A node needs some seconds to miss the votes of a validator that has diverged.
+        if has_diverged && node.absence.absent_validators == Some(Vec::new()) {
+            node.absence = Absence::default();
+        }
         remedies.extend(check_node(member, folder, node, &mut checks));
     }
     for other in others.iter().filter(|other| other.verdict.differs()) {

@@ -71,10 +71,10 @@ pub(super) fn run(context: &Context, args: &DivergeArgs) -> Result {
     let document = json!({"name": name, "account": account, "height": height});
     context.out.result(&document, || {
         let account = names.name_or_prefix(&account);
-        format!(
+        context.advice(&format!(
             "{name} has a wrong balance for {account}, and has halted at block {height}\n\
              find it with `tintype verify roots`\n"
-        )
+        ))
     });
     Ok(())
 }

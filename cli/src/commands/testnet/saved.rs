@@ -110,7 +110,8 @@ pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
     let done = others.try_for_each(|member| super::add::admit(context, member, &clients()));
     let late = Vec::from_iter(late.iter().filter_map(running_client));
     if let Err(why) = done.and_then(|()| wait_until_ready(&late)) {
-        context.out.note(&format!("{why}; see `tintype status`"));
+        let advice = context.advice("see `tintype status`");
+        context.out.note(&format!("{why}; {advice}"));
     }
     print(context, "back at", &saved);
     if has_outside_peers {
@@ -261,7 +262,7 @@ impl StoppedNodes {
         let ready: Vec<Client> = self.ready.iter().filter_map(running_client).collect();
         // The copy is saved or loaded, and the nodes run. Without a quorum they cannot do more.
         if let Err(late) = wait_until_ready(&ready) {
-            let advice = "it may lack a quorum; see `tintype status`";
+            let advice = context.advice("it may lack a quorum; see `tintype status`");
             context.out.note(&format!("{late} yet: {advice}"));
         }
         Ok(())

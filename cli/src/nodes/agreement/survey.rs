@@ -366,6 +366,9 @@ impl<'a> Survey<'a> {
                 format!("{refusal}; no node that answers gets new blocks")
             }
             UnknownReason::Absent => format!("{refusal}; it has stopped voting"),
+            UnknownReason::NothingToCompare if highest == Height::GENESIS => {
+                "it has no block yet".into()
+            }
             UnknownReason::NothingToCompare => format!("no other node has height {highest}"),
             UnknownReason::NoCertificate => {
                 let failure = self

@@ -4,6 +4,7 @@
 use crate::{
     nodes::{
         agreement::text,
+        others::OtherNode,
         status::{NetworkStatus, NodeStatus, State},
     },
     output::table::{counted, grouped},
@@ -92,14 +93,7 @@ fn tolerance_text(status: &NetworkStatus) -> String {
         .faults
         .iter()
         .any(|fault| matches!(fault, TestnetFault::Partition(_)));
-    let has_diverged = status
-        .nodes
-        .iter()
-        .any(|node| node.validator && node.verdict.has_diverged())
-        || status
-            .others
-            .iter()
-            .any(|node| node.validator && node.verdict.has_diverged());
+    let has_diverged = has_diverged_validator(&status.nodes, &status.others);
     let mut running = status
         .nodes
         .iter()
@@ -120,6 +114,11 @@ fn tolerance_text(status: &NetworkStatus) -> String {
     let (absent, total) = (figure.absent_power, figure.total_power);
     let name = status.reported_by.as_deref().unwrap_or_default();
     format!("{verdict} (power {absent} of {total} is absent, says {name})")
+}
+
+pub fn has_diverged_validator(nodes: &[NodeStatus], others: &[OtherNode]) -> bool {
+    (nodes.iter()).any(|node| node.validator && node.verdict.has_diverged())
+        || (others.iter()).any(|node| node.validator && node.verdict.has_diverged())
 }
 
 /// What may still fail, or else whom to ask. `is_follower` says that no validator was asked.

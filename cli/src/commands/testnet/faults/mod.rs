@@ -136,7 +136,7 @@ pub(super) fn heal(context: &Context) -> Result {
         status = Poller::new(&testnet)?.poll_until(RESUME_TIMEOUT, &all_resumed)?;
         if !all_resumed(&status) {
             let note = "not all nodes have a new block yet; see `tintype testnet status`";
-            context.out.note(note);
+            context.out.note(&context.advice(note));
         } else {
             status = settle(context.out, &testnet, &testnet.members()?)?;
         }
@@ -147,9 +147,8 @@ pub(super) fn heal(context: &Context) -> Result {
     for fault in &status.faults {
         if let TestnetFault::Diverged(changed) = fault {
             let node = &changed.node;
-            context.out.note(&format!(
-                "repair {node} with `tintype testnet restart {node}`"
-            ));
+            let note = format!("repair {node} with `tintype testnet restart {node}`");
+            context.out.note(&context.advice(&note));
         }
     }
     Ok(())

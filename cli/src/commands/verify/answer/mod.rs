@@ -23,7 +23,7 @@ use document::{Mismatch, mismatches, read, unreadable};
 use ledger::{
     block::Header,
     genesis::Genesis,
-    hash::{BlockHash, StateRoot},
+    hash::{Address, BlockHash, StateRoot},
     light::Checkpoint,
     transaction::Operation,
     units::{Height, TimestampMs},
@@ -37,6 +37,12 @@ use std::path::PathBuf;
 const OLD_KEYS_ASSUMPTION: &str = "no keys with a third of the voting power, at any height since the \
     genesis, have signed a false chain, even after they were retired. To do without this assumption, \
     pass --trust with the hash of this block from a source that you trust";
+
+/// The chain's unit is in its state, and so not in the file.
+const AMOUNTS_NOTE: &str =
+    "integers as the ledger stores them: if the chain's unit has two decimals, 1,250 is 12.50";
+const AMOUNT_FIELDS: [&str; 3] = ["balance", "deposit", "paid"];
+const ADDRESS_FIELDS: [&str; 5] = ["account", "address", "owner", "sender", "writer"];
 
 #[derive(Debug, Args)]
 pub struct AnswerArgs {
@@ -256,6 +262,9 @@ impl AnswerCheckReport {
         for (name, value) in self.proven.as_object().into_iter().flatten() {
             let text = match value {
                 _ if ["height", "block_hash", "state_root"].contains(&&**name) => continue,
+                Value::String(text) if ADDRESS_FIELDS.contains(&&**name) => text
+                    .parse()
+                    .map_or(text.clone(), |address: Address| address.to_bech32()),
                 Value::String(text) => text.clone(),
                 Value::Number(number) => number.as_u64().map_or(number.to_string(), grouped),
                 _ => continue,
@@ -267,6 +276,9 @@ impl AnswerCheckReport {
                 .iter()
                 .map(|one| ("operation", describe(one, names))),
         );
+        if !operations.is_empty() || rows.iter().any(|(name, _)| AMOUNT_FIELDS.contains(name)) {
+            rows.push(("amounts", AMOUNTS_NOTE.into()));
+        }
         if !self.not_proven.is_empty() {
             rows.push(("not proven", self.not_proven.join(", ")));
         }

@@ -13,6 +13,7 @@ use crate::{
         proofs::proof_checker,
         roots::{Roots, compare_nodes},
     },
+    output::table::visible,
 };
 use client::paths;
 use ledger::{light::Checkpoint, text::secrets::without_passwords, units::Height};
@@ -21,6 +22,7 @@ use std::time::Duration;
 
 /// How long the other nodes get for a block that one node has just committed.
 const NEW_BLOCK_DELAY: Duration = Duration::from_secs(2);
+const CATCH_UP: &str = "wait until the nodes run and have caught up; `tintype status` shows their heights, and what holds them back";
 const VERIFY_CHAIN: &str = "check --trust, if you gave it, and run `tintype verify chain`, which shows a false header or both branches of a fork";
 
 /// # Errors
@@ -38,12 +40,28 @@ pub fn run(context: &Context, height: Option<Height>, trust: Option<Checkpoint>)
     name_signers(context, &selection, &mut roots);
     let Some(failure) = failure(&selection, &roots, is_alone(&roots)) else {
         context.out.result(&roots, || report(&roots));
+        if selection.is_given {
+            warn_of_dispute(context, &roots);
+        }
         return Ok(());
     };
     context.out.text(&report(&roots));
     let has_compared = roots.distinct() > 1 || roots.certificate.is_some();
     roots.agree &= failure.exit == Exit::Unreachable && has_compared;
     Err(failure.with_details(&roots))
+}
+
+/// With `--node`, the exit code is about those nodes, so a diverged validator could go unnoticed.
+fn warn_of_dispute(context: &Context, roots: &Roots) {
+    let Some(dispute) = &roots.reported_dispute else {
+        return;
+    };
+    let help = "to check all validators, run `tintype verify roots` without --node; if --dir has no node, first run `tintype remote add NAME URL`";
+    context.out.note(&format!(
+        "warning: {}\nhelp: {}",
+        visible(dispute),
+        context.advice(help)
+    ));
 }
 
 fn name_signers(context: &Context, selection: &Selection, roots: &mut Roots) {
@@ -84,8 +102,6 @@ fn has_several(selection: &Selection, roots: &Roots) -> bool {
 fn failure(selection: &Selection, roots: &Roots, is_alone: bool) -> Option<Failure> {
     let height = roots.height;
     let reasons = text::reasons(roots.left_out.iter().map(|node| (&*node.name, &*node.why)));
-    let catch_up =
-        "start the other nodes or let them catch up; `tintype status` shows their heights";
     if !roots.agree {
         let help = help_for_difference(selection, roots);
         let message = text::causes(&roots.verdicts());
@@ -104,7 +120,7 @@ fn failure(selection: &Selection, roots: &Roots, is_alone: bool) -> Option<Failu
         let message = format!("not compared: {reasons}");
         return Some(Failure::new(Exit::Disagreement, "other_chain", message).help(help));
     }
-    if let Some(failure) = not_compared(roots, catch_up) {
+    if let Some(failure) = not_compared(roots) {
         return Some(failure);
     }
     // A validator that was found and does not answer is no reason to report a disagreement.
@@ -113,7 +129,7 @@ fn failure(selection: &Selection, roots: &Roots, is_alone: bool) -> Option<Failu
     if is_alone && !lacks_answers {
         let mut message = format!("nothing was compared: only one node has height {height}");
         message.extend((!reasons.is_empty()).then(|| format!("; {reasons}")));
-        return Some(Failure::new(Exit::Disagreement, "not_compared", message).help(catch_up));
+        return Some(Failure::new(Exit::Disagreement, "not_compared", message).help(CATCH_UP));
     }
     let has_compared = roots.distinct() > 1
         || roots.certificate.is_some()
@@ -139,7 +155,7 @@ fn failure(selection: &Selection, roots: &Roots, is_alone: bool) -> Option<Failu
 }
 
 /// The error for nodes that answer, and still are not known to agree with the others.
-fn not_compared(roots: &Roots, catch_up: &'static str) -> Option<Failure> {
+fn not_compared(roots: &Roots) -> Option<Failure> {
     let failed = |message: String| Failure::new(Exit::Disagreement, "not_compared", message);
     if let Some(fault) = &roots.certificate_fault {
         return Some(failed(fault.clone()).help(VERIFY_CHAIN));
@@ -156,7 +172,7 @@ fn not_compared(roots: &Roots, catch_up: &'static str) -> Option<Failure> {
         } => {
             "add a node that has the headers with --node, or pass a recent block with --trust HEIGHT:HASH"
         }
-        _ => catch_up,
+        _ => CATCH_UP,
     };
     let reasons = text::reasons(nodes.iter().map(|node| {
         let why = node.verdict.why.as_deref();
