@@ -23,6 +23,9 @@ UNREACHABLE_CODES = {"other_block"}
 # Nodes that have just started may or may not have a remedy, and a reporter.
 JUST_STARTED = re.compile(r"exit 0: testnet (--detach|add|resync)")
 IF_PRESENT = re.compile(r"\.remedies\[\].*|\.reported_by:.*")
+# Only this command fails if it cannot compare the nodes. Elsewhere, a verdict may still be unknown.
+WITH_VERDICTS = "exit 0: verify roots"
+IN_VERDICT = re.compile(r"\.verdict[.:]")
 REMEDY_KINDS = "kinds of remedies"
 
 
@@ -115,6 +118,8 @@ def load(release: Path) -> Interface:
             else:
                 name = found.string if "--detach" in subject else f".nodes[]{found.string}"
                 recorded.setdefault(WITH_REMEDY, set()).add(name)
+    for subject in recorded.keys() - {WITH_VERDICTS}:
+        recorded[subject] = {name for name in recorded[subject] if not IN_VERDICT.search(name)}
     return recorded
 
 

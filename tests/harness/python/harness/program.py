@@ -23,7 +23,7 @@ T = TypeVar("T")
 
 ROOT = Path(__file__).resolve().parents[4]
 RELEASES = ROOT / "tests/releases"
-LAST_RELEASE = "82478d4"
+LAST_RELEASE = "cbafe69"
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve()
 # Only a hang reaches this limit.
 TIMEOUT_SECONDS = 120
