@@ -203,6 +203,8 @@ restore state.tintype --dir restored --genesis testnet/genesis.json --validators
 testnet down --dir restored
 testnet --detach --dir fork --fork state.tintype --validators 1
 testnet down --dir fork
+testnet --detach --dir guarded --validators 1 --sentries
+testnet down --dir guarded
 demo cloud --seconds 5
 init --dir solo --listen /ip4/127.0.0.1/tcp/0 --http 127.0.0.1:0
 genesis solo

@@ -33,6 +33,12 @@ class Tour(unittest.TestCase):
                 if faults := outdated(page, printed):
                     self.fail("\n\n".join([*faults, "If the change is intended, run `just tour-output`."]))
 
+    def test_the_readme_works_with_sentries(self):
+        printed = paste(binary(), "bash", "README.md", "--sentries")
+        _, verified = printed.split("+ tintype verify roots")
+        self.assertRegex(verified, r"(?m)^node4 .*agrees")
+        self.assertRegex(verified, r"(?m)^node3-sentry .*agrees")
+
     def test_the_help_begins_with_steps_that_are_pasted_from_the_readme(self):
         with sandbox(binary()) as program:
             _, *steps = text_of(program, "--help").split("\n\n")[1].splitlines()

@@ -49,6 +49,9 @@ pub struct SettingsArgs {
     /// Format of the node's log [default: text]
     #[arg(long, value_name = "FORMAT", ignore_case = true, value_parser = PossibleValuesParser::new(["text", "json"]).map(|text| log_format(&text)))]
     log_format: Option<LogFormat>,
+    /// Let the node download the blocks before its snapshot in the background, up to --keep-bytes and --keep-blocks, as a sentry should
+    #[arg(long)]
+    backfill: bool,
     #[command(flatten)]
     keep: KeepArgs,
     #[command(flatten)]
@@ -102,6 +105,7 @@ impl SettingsArgs {
             config.p2p.listen.push(DEFAULT_LISTEN_IPV6.into());
         }
         config.p2p.discovery &= !self.no_discovery;
+        config.sync.backfill |= self.backfill;
         config.http.address = self.http.unwrap_or(config.http.address);
         config.log_format = self.log_format.unwrap_or(config.log_format);
         let keep = self.keep.retention(out);

@@ -5,7 +5,7 @@ use crate::{
     failure::Result,
     nodes::status::{NetworkStatus, NodeStatus, Poller, State},
     output::Output,
-    testnet::{Member, Testnet, separates},
+    testnet::{Member, Testnet, layout::Layout},
 };
 use client::api::Partition;
 use ledger::units::Height;
@@ -38,6 +38,7 @@ pub fn settle_unless(
     let goal = SettledTestnet {
         height: status.nodes.iter().filter_map(|node| node.height).max(),
         started,
+        layout: Layout::of(testnet)?,
         partition: testnet.partition().unwrap_or_default(),
         expects_blocks: idle_ms.is_some_and(|ms| Duration::from_millis(ms) < SETTLE_TIMEOUT / 3),
     };
@@ -75,6 +76,7 @@ pub fn settle_unless(
 struct SettledTestnet<'a> {
     height: Option<Height>,
     started: &'a [Member],
+    layout: Layout,
     partition: Partition,
     /// A started node is ready only after a new block, which an idle chain may not make for hours.
     expects_blocks: bool,
@@ -86,21 +88,22 @@ impl SettledTestnet<'_> {
         if node.state == State::Unreachable {
             return is_started;
         }
-        if !executes_blocks(node) || !self.reaches_most_validators(node, status) {
-            return false;
-        }
-        if node.height < self.height {
-            return is_started || node.ready;
-        }
-        self.expects_blocks && (!node.ready || is_started && is_missed(node, status))
+        let is_late = match node.height < self.height {
+            true => is_started || node.ready,
+            false => self.expects_blocks && (!node.ready || is_started && is_missed(node, status)),
+        };
+        is_late && executes_blocks(node) && self.reaches_most_validators(node, status)
     }
 
     /// Voting power is ignored: it is equal in most testnets, and a mistake only changes the wait.
     fn reaches_most_validators(&self, node: &NodeStatus, status: &NetworkStatus) -> bool {
         let validators = status.nodes.iter().filter(|other| other.validator);
-        let reached = validators.clone().filter(|other| {
-            executes_blocks(other) && !separates(&self.partition, &node.name, &other.name)
-        });
+        let running = status.nodes.iter().filter(|other| executes_blocks(other));
+        let running = Vec::from_iter(running.map(|other| other.name.as_str()));
+        let reached = self.layout.reached(&node.name, &running, &self.partition);
+        let reached = validators
+            .clone()
+            .filter(|other| reached.contains(other.name.as_str()));
         3 * reached.count() > 2 * validators.count()
     }
 }

@@ -155,7 +155,12 @@ fn assign_ports(out: Output, testnet: &Testnet, members: &[Member]) -> Result {
             ));
         }
     }
-    network_config::update_peers(testnet)
+    for name in network_config::update_peers(testnet)? {
+        out.note(&format!(
+            "{name} still dials the old port of a sentry; run `tintype testnet restart {name}`"
+        ));
+    }
+    Ok(())
 }
 
 /// The address of the explorer. It has the chain id, so that the page need not trust its node. `None` if no node runs.

@@ -5,6 +5,7 @@
 //!   genesis.json   the chain's genesis
 //!   keys/NAME      client keys, mode 0600
 //!   faults.json    the partition and the slow links, while there are any
+//!   sentries.json  each validator's sentry, if it has one, see [`layout`]
 //!   launcher.lock  held by the launcher while it runs in the foreground
 //!   node0/ ...     one folder per node, recognised by its tintype.toml or by its key (a lost node may have only that left)
 //!   saved/NAME/    saved copies, see [`saved`]
@@ -18,6 +19,7 @@ pub mod copy;
 pub mod create;
 pub(crate) mod fork;
 pub mod launch;
+pub mod layout;
 pub mod lock;
 pub mod network_config;
 pub mod ports;
@@ -45,7 +47,9 @@ pub const ORIGINALS: &str = "protocol-2";
 const SENDING: &str = "sending";
 const OWN_FOLDERS: [&str; 5] = ["keys", SENDING, STAGING, ORIGINALS, saved::SAVED];
 /// A file that ends in `.new` is left by a crash while it is written.
-const OWN_FILES: [&str; 7] = [
+const OWN_FILES: [&str; 9] = [
+    layout::SENTRIES_FILE,
+    "sentries.json.new",
     FAULTS_FILE,
     "faults.json.new",
     "names.json",
@@ -148,7 +152,7 @@ impl Testnet {
         NodeDir::new(self.dir.join(name))
     }
 
-    /// The nodes sorted by name, with `node2` before `node10`.
+    /// The nodes sorted by name, with `node2` before `node10`, and the sentries last.
     ///
     /// # Errors
     /// If the folder cannot be read.
@@ -281,10 +285,13 @@ fn is_reserved(name: &str) -> bool {
 }
 
 /// A sort key that orders numbers at the end of names by their value.
-fn natural_sort_key(name: &str) -> (String, u64, String) {
+fn natural_sort_key(name: &str) -> (bool, String, u64, String) {
+    let guarded = name.strip_suffix(layout::SENTRY_SUFFIX);
+    let name = guarded.unwrap_or(name);
     let stem = name.trim_end_matches(|c: char| c.is_ascii_digit());
     let number = name.get(stem.len()..).and_then(|n| n.parse().ok());
-    (stem.to_owned(), number.unwrap_or(0), name.to_owned())
+    let (stem, name) = (stem.to_owned(), name.to_owned());
+    (guarded.is_some(), stem, number.unwrap_or(0), name)
 }
 
 /// The failure for a node that must be running, but is not.

@@ -1,7 +1,9 @@
 //! The network part of the nodes' configurations: their ports and peers.
 
 use super::{
-    Member, Testnet, lock,
+    Member, Testnet,
+    layout::Layout,
+    lock,
     ports::{self, Ports},
 };
 use crate::failure::{Failure, Result};
@@ -97,8 +99,12 @@ fn write_nodes(configs: &[(Member, Config)]) -> Result {
     Ok(())
 }
 
-/// Adds all other nodes of the testnet to the peer list of each node, with their current ports. Peers outside the testnet are kept.
-pub fn update_peers(testnet: &Testnet) -> Result {
+/// Gives each node the peers that its [`Layout`] prescribes, with their current ports. Peers outside
+/// the testnet are kept. Returns the running nodes that have lost a link until their next start,
+/// because a peer has moved and does not dial them.
+pub fn update_peers(testnet: &Testnet) -> Result<Vec<String>> {
+    let layout = Layout::of(testnet)?;
+    let mut outdated = Vec::new();
     let mut known = BTreeMap::new();
     let mut configs = Vec::new();
     for member in configured_members(testnet)? {
@@ -123,14 +129,24 @@ pub fn update_peers(testnet: &Testnet) -> Result {
             .filter(|p| !is_in_testnet(p))
             .cloned()
             .collect();
-        let others = known.iter().filter(|(name, _)| **name != member.name);
-        peers.extend(others.map(|(_, (_, address))| address.clone()));
+        let others = known
+            .iter()
+            .filter(|(name, _)| layout.dials(&member.name, name));
+        peers.extend(others.clone().map(|(_, (_, address))| address.clone()));
+        let mut one_way = others.filter(|(name, _)| !layout.dials(name, &member.name));
+        let has_moved = |id: &str, address: &String| {
+            let mut before = config.p2p.peers.iter();
+            before.any(|old| old.ends_with(id) && old != address)
+        };
+        if one_way.any(|(_, (id, address))| has_moved(id, address)) && member.dir.is_running() {
+            outdated.push(member.name.clone());
+        }
         if peers != config.p2p.peers {
             config.p2p.peers = peers;
             member.dir.write_config(&config)?;
         }
     }
-    Ok(())
+    Ok(outdated)
 }
 
 /// A peer that is none of these nodes, with the name of the node that dials it.

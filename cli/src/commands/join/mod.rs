@@ -45,9 +45,6 @@ pub struct JoinArgs {
     pub line: String,
     #[command(flatten)]
     pub init: InitArgs,
-    /// Let the node download the blocks before its snapshot in the background, up to --keep-bytes and --keep-blocks
-    #[arg(long)]
-    pub backfill: bool,
 }
 
 pub fn run(context: &Context, args: &JoinArgs) -> Result {
@@ -136,7 +133,6 @@ fn prepare_folder(
         .clone()
         .unwrap_or_else(|| host_config(&context.folder_name()));
     config.name = init.name.clone().unwrap_or(config.name);
-    config.sync.backfill |= args.backfill;
     let mut config = init.settings.over(config, context.out)?;
     // Without their keys, which may be replaced.
     for address in invitation.peers.iter().flat_map(|(_, addresses)| addresses) {

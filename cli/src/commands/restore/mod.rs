@@ -50,6 +50,9 @@ pub struct RestoreArgs {
     /// Number of validators of the new network
     #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..=VALIDATORS_MAX as i64))]
     pub validators: u16,
+    /// Give each validator of the new testnet a sentry as its only peer
+    #[arg(long, conflicts_with = "label")]
+    pub sentries: bool,
     /// Key file of a validator of the new network (repeatable). Its old folder is marked as replaced. The other validators get new keys
     #[arg(long, value_name = "FILE")]
     pub validator_key: Vec<PathBuf>,
@@ -125,6 +128,7 @@ fn restore(context: &Context, args: &RestoreArgs) -> Result {
     let testnet = Testnet::at(&context.dir);
     let plan = Plan {
         validators: Some(usize::from(args.validators)),
+        sentries: args.sentries,
         base_port: args.base_port,
         ..Plan::default()
     };

@@ -18,7 +18,7 @@ use crate::{
         sync_bar::{progress_bar, update_bar},
     },
     setup::settle::settle,
-    testnet::{Member, Testnet, create, launch, separates},
+    testnet::{Member, Testnet, create, launch, layout::Layout, not_running, separates},
 };
 use clap::{Args, ValueEnum};
 use client::{
@@ -50,7 +50,7 @@ const APPROVAL_TIMEOUT: Duration = Duration::from_secs(60);
 pub struct AddArgs {
     /// Name of the node [default: the next free node0, node1, ...]
     pub name: Option<String>,
-    /// Make the node a validator once it is synced; approves with the validator keys of this testnet
+    /// Make the node a validator once it is synced; approves with the validator keys of this testnet. With sentries, it gets one, too
     #[arg(long)]
     pub validator: bool,
     /// How to sync
@@ -88,7 +88,7 @@ pub enum SyncArg {
 /// If the node does not start, does not sync in time, or is not approved as a validator.
 pub fn run(context: &Context, args: &AddArgs) -> Result {
     let testnet = context.testnet()?;
-    let others = other_nodes(context, &testnet, "")?;
+    let mut others = other_nodes(context, &testnet, args.name.as_deref().unwrap_or(""))?;
     check_can_admit(&testnet, &others)?;
     let sync = Sync {
         mode: match args.sync {
@@ -105,16 +105,32 @@ pub fn run(context: &Context, args: &AddArgs) -> Result {
     if retention.keeps_all() && !args.backfill {
         retention = create::shared_retention(&testnet.members()?);
     }
-    let member = create::add_node(&testnet, args.name.as_deref(), sync, retention)?;
-    args.memory.apply(std::slice::from_ref(&member))?;
+    let name = args.name.as_deref();
+    let (member, sentry) = match args.validator {
+        true => create::add_validator_node(&testnet, name, sync, retention)?,
+        false => (create::add_node(&testnet, name, sync, retention)?, None),
+    };
+    let added = Vec::from_iter(sentry.iter().chain([&member]).cloned());
+    args.memory.apply(&added)?;
     interrupt::set_unfinished(
         "node",
         unfinished_node(&member.name, "was created and may be starting"),
     );
-    admit(context, &member, &others)?;
+    added
+        .iter()
+        .try_for_each(|new| admit(context, new, &others))?;
+    let limit = Duration::from_secs(args.timeout);
+    if let Some(sentry) = &sentry {
+        launch::start_one(context.out, &testnet, sentry)?;
+        wait_until_synced(context.out, &testnet, sentry, &others, limit).map_err(|failure| {
+            let (first, name) = (failure.help.clone(), &member.name);
+            failure.help(format!("{first}; then run `tintype testnet start {name}` and `tintype tx validator add {name}`"))
+        })?;
+        create_accounts(context, std::slice::from_ref(sentry), &others);
+        others.extend(running_client(sentry));
+    }
     launch::start_one(context.out, &testnet, &member)?;
     interrupt::set_unfinished("node", unfinished_node(&member.name, "is running"));
-    let limit = Duration::from_secs(args.timeout);
     wait_until_synced(context.out, &testnet, &member, &others, limit)?;
     if args.validator {
         make_validator(context, &member, &others)?;
@@ -142,7 +158,7 @@ fn check_can_admit(testnet: &Testnet, others: &[Client]) -> Result {
 /// The running nodes except `name`.
 ///
 /// # Errors
-/// If there are none: then `name` cannot sync.
+/// If none of them is a peer of `name`: then `name` cannot sync.
 pub(super) fn other_nodes(context: &Context, testnet: &Testnet, name: &str) -> Result<Vec<Client>> {
     let members = testnet.members()?;
     let others = members.iter().filter(|member| member.name != name);
@@ -157,6 +173,13 @@ pub(super) fn other_nodes(context: &Context, testnet: &Testnet, name: &str) -> R
         let message =
             format!("no other node in {dir} is running, so there is nothing to sync from");
         return Err(Failure::unreachable(message).help("start the testnet with `tintype testnet`"));
+    }
+    let layout = Layout::of(testnet)?;
+    let is_peer = |other: &str| layout.are_linked(name, other);
+    if !others.iter().any(|other| is_peer(other.name()))
+        && let Some(peer) = members.iter().find(|member| is_peer(&member.name))
+    {
+        return Err(not_running(&peer.name));
     }
     Ok(others)
 }
@@ -266,8 +289,10 @@ fn check_not_cut_off(testnet: &Testnet, name: &str, others: &[Client]) -> Result
     let Some(partition) = testnet.partition() else {
         return Ok(());
     };
+    let running = Vec::from_iter(others.iter().map(Client::name));
+    let reached = Layout::of(testnet)?.reached(name, &running, &partition);
     let can_serve = |other: &Client| {
-        !separates(&partition, name, other.name())
+        reached.contains(other.name())
             && !other
                 .status(ANSWER_TIMEOUT)
                 .is_ok_and(|status| status.stands_still_seconds.is_some())

@@ -1,6 +1,7 @@
-//! `tintype testnet --followers`: does for the followers of a new testnet what `testnet add` does.
+//! `tintype testnet --followers` and `--sentries`: does for the followers of a new testnet what
+//! `testnet add` does.
 
-use super::add::{admit, create_accounts};
+use super::add::create_accounts;
 use crate::{
     failure::{Failure, Result},
     nodes::{
@@ -12,7 +13,7 @@ use crate::{
 };
 use std::time::Duration;
 
-/// Admits the followers, waits until they follow the chain, and gives them accounts.
+/// Waits until the followers follow the chain, and gives them accounts.
 ///
 /// # Errors
 /// If one of them exits, or has no block after `limit`.
@@ -27,10 +28,6 @@ pub(super) fn set_up(
     let mut validators = testnet.members()?;
     validators.retain(|member| followers.iter().all(|one| one.name != member.name));
     let validators = Vec::from_iter(validators.iter().filter_map(running_client));
-    // The genesis of a fork has only the members of its source.
-    for follower in &followers {
-        admit(context, follower, &validators)?;
-    }
     let first_late = |status: &NetworkStatus| {
         let follows = |member: &Member| {
             let node = status.node(&member.name);

@@ -12,7 +12,9 @@ use crate::{
     testnet::{
         Member, Testnet,
         create::now,
-        launch, lock,
+        launch,
+        layout::Layout,
+        lock,
         process::{check_ended, stop_all, wait_for_killed},
         readiness::{is_ready, wait_until_ready},
         saved::{self, SavedTestnet},
@@ -66,7 +68,7 @@ pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
     let discard = |_: &_| saved::discard_incomplete(&testnet);
     let saved = saved::prepare(&testnet, &args.name).inspect_err(discard)?;
     let was_running = ensure_running(context, &testnet).inspect_err(discard)?;
-    let has_outside_peers = has_outside_peers(&testnet.members()?);
+    let has_outside_peers = has_outside_peers(&testnet).inspect_err(discard)?;
     let clients = || {
         Vec::from_iter(
             testnet
@@ -133,12 +135,19 @@ fn ensure_running(context: &Context, testnet: &Testnet) -> Result<bool> {
     Ok(was_running)
 }
 
-/// Whether a node has more peers than there are other nodes of the testnet with a process.
-fn has_outside_peers(members: &[Member]) -> bool {
-    let running = members.iter().filter(|m| m.dir.process().is_some()).count();
-    let mut clients = members.iter().filter_map(running_client);
-    let status = clients.find_map(|client| client.status(STATUS_TIMEOUT).ok());
-    status.is_some_and(|status| status.peers >= running as u64)
+/// Whether a node has more peers than the running nodes of the testnet that it is linked with.
+fn has_outside_peers(testnet: &Testnet) -> Result<bool> {
+    let (layout, mut running) = (Layout::of(testnet)?, testnet.members()?);
+    running.retain(|member| member.dir.process().is_some());
+    let has_more = |client: &Client| {
+        let own = running
+            .iter()
+            .filter(|m| layout.are_linked(client.name(), &m.name));
+        let status = client.status(STATUS_TIMEOUT);
+        status.is_ok_and(|status| status.peers > own.count() as u64)
+    };
+    let clients = Vec::from_iter(running.iter().filter_map(running_client));
+    Ok(ask_all(&clients, has_more).contains(&true))
 }
 
 pub(super) fn list(context: &Context) -> Result {

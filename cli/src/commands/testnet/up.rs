@@ -50,6 +50,9 @@ pub struct UpArgs {
     /// Number of followers (nodes that do not vote) in a new testnet, named after the validators; at most 100 [default: 0]
     #[arg(long, value_name = "N")]
     pub followers: Option<usize>,
+    /// Give each validator of a new testnet a sentry as its only peer; other followers connect only to the sentries
+    #[arg(long)]
+    pub sentries: bool,
     /// Number of blocks between snapshots in a new testnet [default: 100]
     #[arg(long, value_name = "BLOCKS", value_parser = clap::value_parser!(u64).range(1..))]
     pub snapshot_interval: Option<u64>,
@@ -114,6 +117,7 @@ impl UpArgs {
         Plan {
             validators: self.validators.map(usize::from),
             followers: self.followers,
+            sentries: self.sentries,
             snapshot_interval: self.snapshot_interval,
             accounts: self.accounts.map(usize::from),
             entries: self.entries,
@@ -171,7 +175,7 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
             first_block(&mut poller, &testnet, limit, &is_interrupted)?;
             super::unit::ensure(context, unit)?;
         }
-        if is_new && args.followers.is_some_and(|count| count > 0) {
+        if is_new && !testnet.followers()?.is_empty() {
             first_block(&mut poller, &testnet, limit, &is_interrupted)?;
             super::followers::set_up(context, &mut poller, limit, &is_interrupted)?;
         }

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     failure::{Failure, Result},
-    testnet::Testnet,
+    testnet::{Testnet, layout::Layout},
 };
 use ledger::{genesis::GenesisAccount, store::volume};
 use std::collections::BTreeSet;
@@ -86,13 +86,17 @@ fn check_matches_plan(testnet: &Testnet, plan: &Plan) -> Result {
         .iter()
         .filter(|a| a.name != FAUCET && is_usual_name(&a.name))
         .count();
-    let followers = testnet.followers()?.len();
+    let layout = Layout::of(testnet)?;
+    let followers = testnet.followers()?.into_iter();
+    let followers = followers.filter(|one| !layout.is_sentry(&one.name)).count();
     let entries = genesis.generated.map_or(0, |generated| generated.count);
     let protocol = genesis.protocol_version;
     let found = if let Some(asked) = plan.validators.filter(|n| *n != validators) {
         format!("{validators} validators, not {asked}")
     } else if let Some(asked) = plan.followers.filter(|n| *n != followers) {
         format!("{followers} followers, not {asked}")
+    } else if plan.sentries && !layout.has_sentries() {
+        "no sentries".to_owned()
     } else if let Some(asked) = plan.snapshot_interval.filter(|n| *n != interval) {
         format!("a snapshot every {interval} blocks, not every {asked}")
     } else if let Some(asked) = plan.accounts.filter(|n| *n != accounts) {

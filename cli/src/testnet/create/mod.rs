@@ -15,12 +15,12 @@ pub use accounts::{FAUCET, IMPERSONATOR, is_usual_name};
 pub use existing::needs_creation;
 pub use host::create_host;
 pub use migrate::Migration;
-pub use nodes::{add_node, config, restore_missing_files};
+pub use nodes::{add_node, add_validator_node, config, restore_missing_files};
 pub use plan::{Plan, VALIDATORS_MAX};
 pub use staging::make_dir;
 pub use successor::{SuccessorPlan, create_successor};
 
-use super::{Testnet, network_config};
+use super::{Testnet, layout::Layout, network_config};
 use crate::failure::{Failure, Result};
 use accounts::{ACCOUNTS, create_account, create_accounts, with_listed};
 use ledger::{
@@ -70,10 +70,20 @@ fn create(
     testnet: &Testnet,
     staging: &Testnet,
     (plan, listed): (&Plan, &[GenesisAccount]),
-    restored: Option<(&SuccessorPlan, Workspace)>,
+    mut restored: Option<(&mut SuccessorPlan, Workspace)>,
 ) -> Result {
     let (count, ports) = (plan.count()?, plan.ports()?);
-    let successor = restored.as_ref().map(|(successor, _)| *successor);
+    let name = |index| format!("node{index}");
+    let mut layout = Layout::default();
+    let guarded = (0..count).filter(|_| plan.sentries);
+    let sentries = guarded.map(|index| layout.guard(&name(index)));
+    let followers = (count..count + plan.followers.unwrap_or(0)).map(name);
+    let followers = Vec::from_iter(followers.chain(sentries).map(|name| (name, random_key())));
+    let follower_keys = Vec::from_iter(followers.iter().map(|(_, key)| key.public_key()));
+    if let Some((successor, _)) = &mut restored {
+        successor.admit(&follower_keys)?;
+    }
+    let successor = restored.as_ref().map(|(successor, _)| &**successor);
     let (parameters, protocol_version) = match successor.map(|s| &s.recovery.state) {
         Some(state) => (*state.parameters(), state.protocol_version()),
         None => (
@@ -83,6 +93,7 @@ fn create(
     };
     let allows_impersonation = successor.is_some_and(|p| p.allows_impersonation);
     make_dir(staging.dir())?;
+    layout.save(staging)?;
     let mut accounts = match successor {
         Some(successor) if !successor.funds_accounts => Vec::new(),
         _ => with_listed(
@@ -98,10 +109,10 @@ fn create(
     }
     let (mut validators, mut members, mut keys) = (Vec::new(), Vec::new(), Vec::new());
     for index in 0..count {
-        let name = format!("node{index}");
+        let name = name(index);
         let given = successor.and_then(|successor| successor.validator_keys.get(index));
         let key = given.cloned().unwrap_or_else(random_key);
-        members.push(create_node(staging, &config(&name), &key)?);
+        members.push(create_node(staging, config(&name), &key)?);
         validators.push(GenesisValidator {
             name,
             public_key: key.public_key(),
@@ -109,15 +120,8 @@ fn create(
         });
         keys.push(key);
     }
-    let mut followers = Vec::new();
-    for index in count..plan.node_count()? {
-        let key = random_key();
-        members.push(create_node(
-            staging,
-            &config(&format!("node{index}")),
-            &key,
-        )?);
-        followers.push(key.public_key());
+    for (name, key) in &followers {
+        members.push(create_node(staging, config(name), key)?);
     }
     let genesis = Genesis {
         protocol_version,
@@ -130,7 +134,7 @@ fn create(
         continues,
         members: plan.members(
             successor.map(|successor| &successor.recovery.state),
-            followers,
+            follower_keys,
         ),
     };
     genesis.check().map_err(|e| Failure::usage(e.to_string()))?;

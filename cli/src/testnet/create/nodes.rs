@@ -3,7 +3,8 @@
 use crate::{
     failure::{Failure, Result},
     testnet::{
-        Member, Testnet, copy::share, is_reserved, lock, looks_like_address, network_config, ports,
+        Member, Testnet, copy::share, is_reserved, layout::Layout, lock, looks_like_address,
+        network_config, ports,
     },
 };
 use ledger::{
@@ -37,14 +38,19 @@ pub(super) fn limit(own: &mut Config, retention: Retention) {
 }
 
 /// Creates a node's folder with a key and a configuration, but without ports and genesis.
-pub(super) fn create_node(testnet: &Testnet, config: &Config, key: &SecretKey) -> Result<Member> {
+pub(super) fn create_node(
+    testnet: &Testnet,
+    mut config: Config,
+    key: &SecretKey,
+) -> Result<Member> {
+    Layout::of(testnet)?.configure(&mut config);
     let dir = testnet.node_dir(&config.name);
     fs::create_dir_all(dir.path())
         .map_err(|e| Failure::io("cannot create the folder", dir.path(), &e))?;
     // The configuration is written first, since it marks the folder as a node's.
-    dir.write_config(config)?;
+    dir.write_config(&config)?;
     dir.create_identity_with(key)?;
-    let name = config.name.clone();
+    let name = config.name;
     Ok(Member { name, dir })
 }
 
@@ -59,7 +65,9 @@ pub fn restore_missing_files(testnet: &Testnet, member: &Member) -> Result<Vec<&
     }
     if !member.dir.config_file().exists() {
         let ports = ports::choose(1, &network_config::reserved_ports(testnet)?)?;
-        member.dir.write_config(&config(&member.name))?;
+        let mut config = config(&member.name);
+        Layout::of(testnet)?.configure(&mut config);
+        member.dir.write_config(&config)?;
         for ports in ports {
             network_config::set_ports(member, ports)?;
         }
@@ -75,7 +83,7 @@ fn has_only_empty_volumes(dir: &NodeDir) -> bool {
 }
 
 /// Checks that a new node can have this name. Without one, it chooses the next free one.
-fn free_name(testnet: &Testnet, name: Option<&str>) -> Result<String> {
+fn free_name(testnet: &Testnet, layout: &Layout, name: Option<&str>) -> Result<String> {
     let name = match name {
         Some(name) if is_reserved(name) => {
             let message =
@@ -89,7 +97,9 @@ fn free_name(testnet: &Testnet, name: Option<&str>) -> Result<String> {
         }
         None => (0..)
             .map(|index: u32| format!("node{index}"))
-            .find(|name| !testnet.node_dir(name).path().exists())
+            .find(|name| {
+                !testnet.node_dir(name).path().exists() && layout.sentry_of(name).is_none()
+            })
             .unwrap_or_default(),
     };
     let dir = testnet.node_dir(&name);
@@ -106,7 +116,7 @@ fn free_name(testnet: &Testnet, name: Option<&str>) -> Result<String> {
     Ok(name)
 }
 
-/// Adds a node to an existing testnet, with its genesis and all other nodes as peers. Holds the lock on the testnet, so that two new nodes
+/// Adds a node to an existing testnet, with its genesis and its peers. Holds the lock on the testnet, so that two new nodes
 /// cannot choose the same name or ports.
 ///
 /// # Errors
@@ -118,11 +128,47 @@ pub fn add_node(
     retention: Retention,
 ) -> Result<Member> {
     let _lock = lock::lock_testnet(testnet)?;
+    let name = free_name(testnet, &Layout::of(testnet)?, name)?;
+    create_added(testnet, &name, sync, retention)
+}
+
+/// Like [`add_node`], for a node that is to become a validator. In a testnet with sentries, it also
+/// returns a new sentry, which syncs in the same way and has the same limits.
+pub fn add_validator_node(
+    testnet: &Testnet,
+    name: Option<&str>,
+    sync: Sync,
+    retention: Retention,
+) -> Result<(Member, Option<Member>)> {
+    let _lock = lock::lock_testnet(testnet)?;
+    let before = Layout::of(testnet)?;
+    let name = free_name(testnet, &before, name)?;
+    if before.is_sentry(&name) {
+        let message = format!("{name} is the name of a sentry, which cannot be a validator");
+        return Err(Failure::usage(message).help("choose another name"));
+    }
+    if !before.has_sentries() || before.sentry_of(&name).is_some() {
+        return Ok((create_added(testnet, &name, sync, retention)?, None));
+    }
+    let mut layout = before.clone();
+    let sentry = free_name(testnet, &before, Some(&layout.guard(&name)))?;
+    layout.save(testnet)?;
+    let create = || {
+        let sentry = create_added(testnet, &sentry, sync.clone(), retention)?;
+        let member = create_added(testnet, &name, sync, retention)
+            .inspect_err(|_| drop(fs::remove_dir_all(sentry.dir.path())))?;
+        Ok((member, Some(sentry)))
+    };
+    create().inspect_err(|_| drop(before.save(testnet)))
+}
+
+/// The caller holds the lock on the testnet.
+fn create_added(testnet: &Testnet, name: &str, sync: Sync, retention: Retention) -> Result<Member> {
     let genesis = testnet.genesis()?;
-    let name = free_name(testnet, name)?;
-    let dir = testnet.node_dir(&name);
-    let mut config = config(&name);
+    let dir = testnet.node_dir(name);
+    let mut config = config(name);
     config.sync = sync;
+    Layout::of(testnet)?.configure(&mut config);
     limit(&mut config, retention);
     // Apps in the browser can use all nodes of a testnet.
     let members = testnet.members()?;
@@ -135,7 +181,7 @@ pub fn add_node(
         .map_err(|e| Failure::usage(e.to_string()))?;
     let pair = ports::choose(1, &network_config::reserved_ports(testnet)?)?;
     let create = || {
-        let member = create_node(testnet, &config, &random_key())?;
+        let member = create_node(testnet, config, &random_key())?;
         for ports in pair {
             network_config::set_ports(&member, ports)?;
         }

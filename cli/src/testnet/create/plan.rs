@@ -19,6 +19,8 @@ pub struct Plan {
     pub validators: Option<usize>,
     /// The number of nodes without a vote, which are named after the validators.
     pub followers: Option<usize>,
+    /// Whether each validator has a sentry as its only peer.
+    pub sentries: bool,
     pub snapshot_interval: Option<u64>,
     /// The number of accounts, besides the faucet.
     pub accounts: Option<usize>,
@@ -45,7 +47,7 @@ impl Plan {
         Err(Failure::usage(message))
     }
 
-    /// The number of validators and followers.
+    /// The number of validators, sentries and followers.
     pub fn node_count(&self) -> Result<usize> {
         let followers = self.followers.unwrap_or(0);
         if followers > FOLLOWERS_MAX {
@@ -54,7 +56,7 @@ impl Plan {
             return Err(Failure::usage(message)
                 .help("all nodes of a testnet run on this machine; choose fewer"));
         }
-        Ok(self.count()? + followers)
+        Ok(self.count()? * (1 + usize::from(self.sentries)) + followers)
     }
 
     /// The members of the genesis. A chain that continues a state has that one's.

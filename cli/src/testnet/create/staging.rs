@@ -2,7 +2,7 @@
 
 use crate::{
     failure::{Failure, Result},
-    testnet::Testnet,
+    testnet::{Testnet, layout::SENTRIES_FILE, remove},
 };
 use recovery::restore_report::REPORT_FILE;
 use std::{fs, io::ErrorKind, path::Path};
@@ -40,9 +40,13 @@ pub(super) fn move_into_place(testnet: &Testnet, staging: &Testnet) -> Result {
     for member in staging.members()? {
         rename(member.dir.path(), testnet.node_dir(&member.name).path())?;
     }
-    let report = staging.dir().join(REPORT_FILE);
-    if report.exists() {
-        rename(&report, &testnet.dir().join(REPORT_FILE))?;
+    // An interrupted creation with other options may have left it.
+    remove(&testnet.dir().join(SENTRIES_FILE))?;
+    for name in [REPORT_FILE, SENTRIES_FILE] {
+        let file = staging.dir().join(name);
+        if file.exists() {
+            rename(&file, &testnet.dir().join(name))?;
+        }
     }
     rename(&staging.genesis_file(), &testnet.genesis_file())
 }

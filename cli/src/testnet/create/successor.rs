@@ -11,7 +11,10 @@ use crate::{
     output::observer::NOTES,
     testnet::{Testnet, copy::share},
 };
-use ledger::keys::SecretKey;
+use ledger::{
+    keys::{PublicKey, SecretKey},
+    state::access::LaterAccess,
+};
 use node::config::NodeDir;
 use recovery::{replay::Recovery, workspace::Workspace};
 use std::fs;
@@ -26,6 +29,26 @@ pub struct SuccessorPlan {
     pub funds_accounts: bool,
     /// Whether the key [`IMPERSONATOR`](super::IMPERSONATOR) may act as any account.
     pub allows_impersonation: bool,
+}
+
+impl SuccessorPlan {
+    /// Makes followers members, if the chain is private. An approval would come too late for a
+    /// sentry: its validator cannot vote without it.
+    pub(super) fn admit(&mut self, followers: &[PublicKey]) -> Result {
+        let state = &mut self.recovery.state;
+        if state.members().private && !followers.is_empty() {
+            let before = LaterAccess::after(state.clone());
+            let access = followers
+                .iter()
+                .try_fold(before, |access, key| access.with_member(*key));
+            let full = || {
+                Failure::usage("this private chain has no room for so many members")
+                    .help("choose fewer followers, or leave out --sentries")
+            };
+            *state = access.ok_or_else(full)?.kept();
+        }
+        Ok(())
+    }
 }
 
 /// Where the first data is written before the nodes get it.
@@ -51,12 +74,12 @@ pub fn create_successor(
     remove_staging(&staging)?;
     let load_and_create = || {
         let mut workspace = Workspace::create(&staging.dir().join(WORKSPACE), NOTES)?;
-        let successor = load(&mut workspace)?;
+        let mut successor = load(&mut workspace)?;
         create(
             testnet,
             &staging,
             (plan, &[]),
-            Some((&successor, workspace)),
+            Some((&mut successor, workspace)),
         )?;
         move_into_place(testnet, &staging)?;
         Ok(successor)

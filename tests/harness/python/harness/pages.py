@@ -33,15 +33,16 @@ def script_of(page: str) -> str:
     return script
 
 
-def paste(binary: Path, shell: str, page: str) -> str:
-    """Returns the output. Fails if a command fails."""
+def paste(binary: Path, shell: str, page: str, testnet_options: str = "") -> str:
+    """Returns the output. Fails if a command fails. The options are added to `testnet --detach`."""
+    script = script_of(page).replace("tintype testnet --detach", f"tintype testnet --detach {testnet_options}".strip())
     with sandbox(binary) as program:
         folder = program.folder
         (folder / "bin").mkdir()
         (folder / "bin/tintype").symlink_to(program.binary)
         # The sandbox stops only the testnets in it. TMPDIR stays, because the lock for choosing ports is there.
         mktemp = f'mktemp() {{ command mktemp "$@" {shlex.quote(str(folder))}/XXXXXX; }}\n'
-        (folder / "script").write_text(mktemp + script_of(page))
+        (folder / "script").write_text(mktemp + script)
         env = program.env | {"PATH": f"{folder}/bin:{os.environ['PATH']}"}
         reader = replace(program, binary=Path(shell), env=env, timeout_seconds=PAGE_SECONDS_MAX)
         with (folder / "log").open("w") as log:

@@ -13,7 +13,7 @@ use crate::{
         status::{NetworkStatus, NodeStatus, Poller, State},
     },
     setup::settle::settle,
-    testnet::{Testnet, lock, separates},
+    testnet::{Testnet, layout::Layout, lock},
 };
 use clap::{ArgGroup, Args};
 use client::{
@@ -33,7 +33,7 @@ const RESUME_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug, Args)]
 pub struct PartitionArgs {
     /// Comma-separated node names, such as node0,node1. The nodes that are not named form one more
-    /// group
+    /// group, but a sentry that is not named stays with its validator
     #[arg(value_name = "GROUP", required = true)]
     pub groups: Vec<String>,
     /// Drop only the messages from the first group to the other nodes
@@ -44,7 +44,7 @@ pub struct PartitionArgs {
 #[derive(Clone, Debug, Args)]
 #[command(group = ArgGroup::new("limits").required(true).multiple(true))]
 pub struct LinkArgs {
-    /// One node for all its links, or two for the link between them [default: all links]
+    /// One node for all its links, or two for the link between them or their sentries [default: all links]
     #[arg(value_name = "NODE", value_delimiter = ',')]
     pub nodes: Vec<String>,
     /// Delay in each direction, such as 50ms or 1.5s
@@ -70,7 +70,15 @@ pub(super) fn partition(context: &Context, args: &PartitionArgs) -> Result {
         }
         partition.groups.push(names);
     }
-    check_names(&testnet, &partition.groups.concat())?;
+    let named = partition.groups.concat();
+    check_names(&testnet, &named)?;
+    let layout = Layout::of(&testnet)?;
+    for group in &mut partition.groups {
+        let sentries = group.iter().filter_map(|name| layout.sentry_of(name));
+        let mut sentries = Vec::from_iter(sentries.map(str::to_owned));
+        sentries.retain(|sentry| !named.contains(sentry));
+        group.extend(sentries);
+    }
     if partition.groups[0].len() == testnet.members()?.len() {
         return Err(Failure::usage("all nodes are in one group")
             .help("separate groups with a space, as in `node0,node1 node2,node3`"));
@@ -96,11 +104,29 @@ pub(super) fn link(context: &Context, args: &LinkArgs) -> Result {
         );
     }
     let mut link = SlowLink::default();
-    link.nodes.clone_from(&args.nodes);
+    link.nodes = match args.nodes.as_slice() {
+        [a, b] => link_between(&Layout::of(&testnet)?, a, b)?,
+        _ => args.nodes.clone(),
+    };
     link.nodes.sort();
     link.delay_ms = args.delay.map(|delay| delay.0);
     link.rate_bits_per_second = args.rate.map(|rate| rate.0);
     inject(context, &testnet, |faults| add_link(faults, link))
+}
+
+/// The ends of the link that carries the traffic between two nodes.
+fn link_between(layout: &Layout, a: &str, b: &str) -> Result<Vec<String>> {
+    let outer = |name| layout.sentry_of(name).unwrap_or(name);
+    let mut pairs = [(a, b), (outer(a), outer(b))].into_iter();
+    let (a, b) = pairs
+        .find(|(a, b)| layout.are_linked(a, b))
+        .ok_or_else(|| {
+            Failure::usage(format!(
+                "{a} and {b} have no link: both connect only to the sentries"
+            ))
+            .help("name only one of them, to limit all its links")
+        })?;
+    Ok(vec![a.to_owned(), b.to_owned()])
 }
 
 /// A second command for the same nodes keeps the limit that it does not name.
@@ -189,12 +215,18 @@ pub(super) fn reaches_quorum_of_others(
 ) -> Result<bool> {
     let validators = validator_sets(client)?.after_next;
     let partition = testnet.partition().unwrap_or_default();
+    let running = status
+        .nodes
+        .iter()
+        .filter(|node| node.state == State::Running);
+    let running = Vec::from_iter(running.map(|node| node.name.as_str()));
+    let reached = Layout::of(testnet)?.reached(name, &running, &partition);
     let mut power = Power(0);
     for other in testnet.members()? {
         let votes = status.node(&other.name).is_some_and(|node| node.voting);
         if votes
             && other.name != name
-            && !separates(&partition, name, &other.name)
+            && reached.contains(other.name.as_str())
             && let Some(validator) = validators.get(&other.dir.validator_key()?.address())
         {
             power.0 += validator.power.0;

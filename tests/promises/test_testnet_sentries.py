@@ -1,0 +1,100 @@
+"""`testnet --sentries` keeps each validator behind its sentry, whatever else happens to the testnet."""
+
+import re
+import shutil
+import socket
+import tomllib
+import unittest
+
+from harness.program import binary, eventually, fetch, sandbox
+
+
+class TestnetWithSentries(unittest.TestCase):
+    def setUp(self):
+        self.program = self.enterContext(sandbox(binary()))
+
+    def config(self, name, folder="testnet"):
+        return tomllib.loads((self.program.folder / folder / name / "tintype.toml").read_text())
+
+    def assert_layout(self, validators, followers=(), folder="testnet"):
+        program, sentries = self.program, {f"{name}-sentry" for name in validators}
+        expected = {name: {f"{name}-sentry"} for name in validators} | dict.fromkeys(followers, sentries)
+        expected |= {f"{name}-sentry": {name, *followers, *sentries} - {f"{name}-sentry"} for name in validators}
+        nodes = program(f"status --wait 60 --dir {folder}")["nodes"]
+        self.assertEqual({node["name"]: node["validator"] for node in nodes}, {n: n in validators for n in expected})
+        names = {program.status(f"{folder}/{name}")["public_key"]: name for name in expected}
+
+        def peers(name):
+            return {names[one["public_key"]] for one in fetch(f"{program.url(f'{folder}/{name}')}/v1/peers")["peers"]}
+
+        eventually("all links are up", lambda: all(peers(name) >= expected[name] for name in expected))
+        self.assertEqual({name: peers(name) for name in expected}, expected)
+        for name in (*validators, *sentries):
+            self.assertIs(self.config(name, folder)["p2p"]["discovery"], False)
+            self.assertEqual(self.config(name, folder)["sync"]["backfill"], name in sentries)
+
+    def test_a_private_testnet_keeps_its_layout_and_passes_it_to_a_fork_and_a_restore(self):
+        program, validators = self.program, ["node0", "node1"]
+        program.start_testnet("--sentries --private --validators 2 --followers 1 --keep-blocks 5000")
+        self.assert_layout(validators, ["node2"])
+        program("testnet save before")
+        program("testnet add api")
+        self.assertNotIn(b"outside", program.execute("testnet load before").stderr)
+        self.assert_layout(validators, ["node2", "api"])
+        self.assertEqual(program("testnet add --validator")["name"], "node3")
+        self.assertEqual(self.config("node3-sentry")["ledger"], {"keep_blocks": 5000})
+        # Followers learn of a new sentry at their next start.
+        program("testnet down")
+        for name in ("node0", "node1-sentry", "api"):
+            (program.folder / "testnet" / name / "tintype.toml").unlink()
+        program.start_testnet("--sentries")
+        self.assert_layout([*validators, "node3"], ["node2", "api"])
+        program("doctor")
+        program("snapshot take")
+        program("snapshot export latest archive")
+        program("testnet down")
+        for folder, line in (("fork", "testnet --detach --fork archive"), ("restored", "restore archive")):
+            program(f"{line} --sentries --validators 2 --dir {folder} --base-port {program.reserve_ports()}")
+            self.assert_layout(validators, folder=folder)
+            self.assertTrue(program(f"query members --dir {folder}")["private"])
+            program(f"testnet down --dir {folder}")
+
+    def test_faults_and_repairs_go_through_the_sentries(self):
+        program, validators = self.program, [f"node{n}" for n in range(4)]
+        program.start_testnet("--sentries --followers 1")
+        [fault] = program("testnet partition node0,node1,node2,node4 node3")["faults"]
+        self.assertEqual(fault["groups"][1], ["node3", "node3-sentry"])
+        program("tx transfer alice bob 1")
+        program("testnet partition node3-sentry")
+        self.assertEqual(program("testnet resync node3", 1)["error"]["code"], "partitioned")
+        program("testnet heal")
+        [fault] = program("testnet link node0 node1 --delay 1ms")["faults"]
+        self.assertEqual(fault["nodes"], ["node0-sentry", "node1-sentry"])
+        program("testnet heal")
+
+        program("testnet stop node3-sentry")
+        advice = program("testnet resync node3", 1)["error"]["help"]
+        with socket.create_server(("127.0.0.1", int(self.config("node3-sentry")["http"]["address"].split(":")[1]))):
+            moved = program.execute(re.search("`tintype (.*)`", advice)[1]).stderr.decode()
+        program(re.search("node4 still dials .* `tintype (.*)`", moved)[1])
+        program("testnet resync node3")
+        self.assert_layout(validators, ["node4"])
+
+        program("snapshot take")
+        program("testnet stop node0-sentry")
+        shutil.rmtree(program.folder / "testnet/node0-sentry")
+        program("testnet add node0-sentry --sync snapshot")
+        eventually("it has the old blocks", lambda: program.status("testnet/node0-sentry")["earliest_block"] == 1)
+        self.assert_layout(validators, ["node4"])
+        program("bench --seconds 1 --rate 20")
+
+    def test_a_mesh_stays_one_whatever_its_nodes_are_called(self):
+        program = self.program
+        program.start_testnet("--validators 2")
+        program("testnet add node0-sentry")
+        program("testnet down")
+        error = program("testnet --detach --sentries", 1)["error"]
+        self.assertEqual(error["code"], "other_testnet")
+        self.assertIn("has no sentries", error["message"])
+        program("testnet --detach")
+        self.assertEqual([len(self.config(name)["p2p"]["peers"]) for name in ("node0", "node0-sentry")], [2, 2])
