@@ -38,7 +38,7 @@ const HEARTBEAT: Duration = Duration::from_secs(1);
 const HEARTBEATS_CACHED: usize = 6;
 /// The number of heartbeats for which a message is announced to peers.
 const HEARTBEATS_ANNOUNCED: usize = 3;
-/// The most peers to which a message is forwarded. Strangers fill every slot that the mesh offers.
+/// The most peers that get a forwarded message without being named. Strangers fill every slot.
 const MESH_PEERS_MAX: usize = 8;
 /// This node builds no mesh for consensus messages and transactions. But it lets so many peers of
 /// earlier releases join one, because they forward only to their mesh.

@@ -35,6 +35,8 @@ pub(crate) enum Command {
         id: GossipId,
         from: Peer,
         verdict: Verdict,
+        /// The peers that the node names for an accepted message.
+        to: Vec<Peer>,
     },
     Penalize {
         peer: Peer,

@@ -309,11 +309,23 @@ impl Network {
         if id.is_direct() && id.channel == Channel::Consensus && verdict == Verdict::Ignore {
             return;
         }
-        let sent = self
-            .0
-            .commands
-            .try_send(Command::Verdict { id, from, verdict });
-        if sent.is_err() {
+        self.send_verdict(id, from, verdict, Vec::new());
+    }
+
+    /// Like [`Verdict::Accept`], and also forwards the message to these peers. Gossipsub's mesh
+    /// alone leaves out some peers of a node that has many.
+    pub fn accept_and_forward(&self, id: GossipId, from: Peer, to: Vec<Peer>) {
+        self.send_verdict(id, from, Verdict::Accept, to);
+    }
+
+    fn send_verdict(&self, id: GossipId, from: Peer, verdict: Verdict, to: Vec<Peer>) {
+        let command = Command::Verdict {
+            id,
+            from,
+            verdict,
+            to,
+        };
+        if self.0.commands.try_send(command).is_err() {
             // This has the same effect as `Ignore`: the message is not forwarded, and expires after a few seconds.
             add(&self.0.shared.counters.gossip_dropped, 1);
         }

@@ -19,6 +19,8 @@
 //!   message's id is the hash of its channel and content. The same content is delivered only once within about
 //!   [`DUPLICATE_CACHE_TIME`]. Payloads carry the signatures of their authors, so gossip adds none.
 //!   Consensus messages and transactions go to the peers that the node names, which are those of earlier releases.
+//!   An attestation goes to all peers of its author, and from there to the mesh and to the peers that
+//!   each node names ([`Network::accept_and_forward`]).
 //! - **Direct streams** carry consensus messages to one peer, in order ([`Network::send`]). They arrive as
 //!   [`Event::Gossip`], under the same limits, and are never forwarded. [`Network::links`] lists who has one.
 //!   They also carry envelopes in pieces, and probes that the peer acknowledges ([`Network::send_bulk`]).

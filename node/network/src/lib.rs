@@ -414,9 +414,9 @@ impl NetworkCore {
         self.router.forwards_gossip_of(peer)
     }
 
-    /// Whether some node may get a validator's attestation only if gossipsub forwards it from here.
-    pub fn forwards_attestation(&self, from: &PublicKey, validator: &PublicKey) -> bool {
-        from != validator || self.router.has_peer_without(&validator.address())
+    /// The peers that may get a validator's attestation only from this node.
+    pub fn attestation_receivers(&self, validator: &PublicKey) -> Vec<PublicKey> {
+        self.router.peers_without(&validator.address())
     }
 
     /// Whether some peer may get an envelope only if gossipsub forwards it from here.

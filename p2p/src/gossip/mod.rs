@@ -1,7 +1,7 @@
 //! Gossip channels and messages, and limits on how many messages may wait for the node.
 
 use crate::{lock, peer::Peer};
-use ledger::{envelope::ENVELOPE_BYTES_MAX, hash::ChainId};
+use ledger::{envelope::ENVELOPE_BYTES_MAX, hash::ChainId, validators::VALIDATORS_MAX};
 use libp2p::gossipsub::{IdentTopic, MessageId};
 use std::{
     collections::HashMap,
@@ -46,7 +46,8 @@ impl Channel {
             // Transactions are many and small: a busy node sends one every few milliseconds, and all of them wait while
             // a block is executed.
             Self::Transactions => (4096, 48 << 20),
-            Self::Attestations => (256, 8 << 20),
+            // All validators attest at one height, and one relay may bring all their attestations.
+            Self::Attestations => (4 * VALIDATORS_MAX, 8 << 20),
         };
         Load { messages, bytes }
     }

@@ -1,24 +1,28 @@
 //! Chooses the peers to which this node forwards gossip.
 //!
-//! Attestations travel through gossipsub's mesh. For the other channels this node builds none, since
-//! direct streams carry their messages. It forwards them only to peers that cannot get them that way.
+//! Attestations go to the peers that the node names, and to gossipsub's mesh, on which earlier
+//! releases depend. For the other channels this node builds no mesh, since direct streams carry
+//! their messages. It forwards them only to peers that cannot get them that way.
 
 use super::Task;
-use crate::{behaviour::Gossipsub, gossip::Channel, versions::RELAYING_VERSION};
+use crate::{behaviour::Gossipsub, gossip::Channel, peer::Peer, versions::RELAYING_VERSION};
 use libp2p::PeerId;
 
-/// More peers than this, which are neither preferred nor configured, may fill the mesh.
-const FEW_STRANGERS_MAX: usize = 8;
-/// The most such peers that get a forwarded message outside the mesh.
+/// The most unnamed peers, neither preferred nor configured, that get a message outside the mesh.
 const STRANGERS_FORWARDED_TO_MAX: usize = 2;
 
 impl Task {
     /// The peers that get a forwarded message besides the mesh.
-    pub(super) fn audience_of_forwarded(&self, channel: Channel, from: &PeerId) -> Vec<PeerId> {
+    pub(super) fn audience_of_forwarded(
+        &self,
+        channel: Channel,
+        from: &PeerId,
+        named: &[Peer],
+    ) -> Vec<PeerId> {
         let streams = self.swarm.behaviour().direct.inner.as_ref();
         let has_stream = |peer: &PeerId| streams.is_some_and(|all| all.has_stream(peer));
         let needs_gossip = |peer: &&PeerId| match channel {
-            Channel::Attestations => true,
+            Channel::Attestations => false,
             Channel::Consensus => !has_stream(peer),
             Channel::Transactions => {
                 !has_stream(peer) || self.connections.protocol(peer) < Some(RELAYING_VERSION)
@@ -28,12 +32,9 @@ impl Task {
         let (mut audience, mut strangers): (Vec<PeerId>, Vec<PeerId>) = peers
             .filter(needs_gossip)
             .partition(|peer| self.dialing.is_preferred(peer));
-        if channel != Channel::Attestations {
-            strangers.truncate(STRANGERS_FORWARDED_TO_MAX);
-            audience.extend(strangers);
-        } else if strangers.len() <= FEW_STRANGERS_MAX {
-            audience.clear();
-        }
+        strangers.truncate(STRANGERS_FORWARDED_TO_MAX);
+        audience.extend(strangers);
+        audience.extend(named.iter().map(Peer::id));
         audience
     }
 

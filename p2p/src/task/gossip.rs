@@ -280,7 +280,7 @@ impl Task {
         }
     }
 
-    pub(super) fn on_verdict(&mut self, id: GossipId, from: Peer, verdict: Verdict) {
+    pub(super) fn on_verdict(&mut self, id: GossipId, from: Peer, verdict: Verdict, to: &[Peer]) {
         let acceptance = match verdict {
             Verdict::Accept => MessageAcceptance::Accept,
             Verdict::Keep | Verdict::Ignore => MessageAcceptance::Ignore,
@@ -288,7 +288,7 @@ impl Task {
         };
         if let Some(message) = id.to_message_id() {
             let audience = match verdict {
-                Verdict::Accept => self.audience_of_forwarded(id.channel, &from.id()),
+                Verdict::Accept => self.audience_of_forwarded(id.channel, &from.id(), to),
                 _ => Vec::new(),
             };
             self.with_audience(id.channel, &audience, |gossipsub| {

@@ -176,12 +176,17 @@ impl Task {
                 to,
                 done,
             } => self.publish(channel, data, to, done),
-            Command::Verdict { id, from, verdict } => {
+            Command::Verdict {
+                id,
+                from,
+                verdict,
+                to,
+            } => {
                 if matches!(verdict, Verdict::Accept | Verdict::Keep) {
                     let limiter = &mut self.swarm.behaviour_mut().incoming;
                     limiter.count_delivery(&from.id());
                 }
-                self.on_verdict(id, from, verdict);
+                self.on_verdict(id, from, verdict, &to);
             }
             Command::Penalize { peer, fault } => self.penalize(peer.id(), fault),
             Command::Request {

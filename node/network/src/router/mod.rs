@@ -305,10 +305,19 @@ impl Router {
             || !self.links.0.contains_key(&peer.address())
     }
 
-    /// Whether some peer may lack what a validator has sent to all of its own.
-    pub fn has_peer_without(&self, validator: &Address) -> bool {
-        let mut needs = self.links.0.values().map(|peer| peer.link.needs.as_ref());
-        needs.any(|needs| needs.is_none_or(|needs| needs.unreached.contains(validator)))
+    /// The peers that depend on this node for what a validator has sent to all of its own peers:
+    /// each follower that is not connected to it, and each validator that has chosen this node as
+    /// a relay. So a hundred validators that are still connecting do not all send to each other.
+    pub fn peers_without(&self, validator: &Address) -> Vec<PublicKey> {
+        let lacks_it = |(address, peer): &(&Address, &LinkState)| {
+            let Some(needs) = &peer.link.needs else {
+                return *address != validator;
+            };
+            needs.unreached.contains(validator)
+                && (needs.signers.contains_key(validator) || !self.validators.contains(address))
+        };
+        let peers = self.links.0.iter().filter(lacks_it);
+        peers.map(|(_, peer)| peer.link.key).collect()
     }
 
     /// Sends a message of this node.

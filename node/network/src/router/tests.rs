@@ -250,7 +250,7 @@ fn a_validator_that_is_down_causes_no_relays() {
     let mut routers = Routers::new(&[(1, 2), (1, 3), (2, 3)]);
     routers.broadcast(1, &vote(1, None));
     assert_eq!(routers.receivers(&vote(1, None)), [2, 3]);
-    assert!(!routers.routers[&2].has_peer_without(&key(1).address()));
+    assert_eq!(routers.routers[&2].peers_without(&key(1).address()), []);
 }
 
 #[test]
@@ -260,7 +260,15 @@ fn votes_cross_missing_links_also_through_nodes_without_a_vote() {
     routers.broadcast(4, &vote(4, None));
     assert_eq!(routers.receivers(&vote(1, None)), [2, 3, 4, 5, 6]);
     assert_eq!(routers.receivers(&vote(4, None)), [1, 2, 3, 5, 6]);
-    assert!(routers.routers[&2].has_peer_without(&key(1).address()));
+    for (relay, next) in [(2, 3), (3, 5), (5, 6), (6, 4)] {
+        let receivers = routers.routers[&relay].peers_without(&key(1).address());
+        assert!(
+            receivers
+                .iter()
+                .any(|one| one.address() == key(next).address()),
+            "{relay}"
+        );
+    }
 }
 
 #[test]

@@ -36,7 +36,7 @@ use std::{
 /// Consensus messages that wait to be checked. As many as the network lets wait, so that its limits for each peer decide.
 const CONSENSUS_WAITING_MAX: usize = 2048;
 const TRANSACTIONS_WAITING_MAX: usize = 4096;
-const ATTESTATIONS_WAITING_MAX: usize = 256;
+const ATTESTATIONS_WAITING_MAX: usize = 1024;
 /// How long a consensus message waits for the replica while the node starts. Older messages are ignored. This leaves room for messages
 /// from the end of a long start, and each verdict arrives before the network has forgotten the message.
 const WAIT_FOR_REPLICA_MAX: Duration = VERDICT_TIMEOUT.saturating_sub(Duration::from_secs(3));
@@ -155,15 +155,15 @@ fn check_attestation(context: &GossipContext<'_>, alarms: &Alarms, gossip: &Goss
         return context.drop_gossip(gossip, DropReason::UnknownSigner);
     }
     let forward = || {
-        let from = context.network.key_of(gossip.from);
-        let forwards = context
+        let network = context.network;
+        let receivers = context
             .driver
-            .read(|core, _| core.forwards_attestation(&from, &node));
-        let verdict = match forwards {
-            true => Verdict::Accept,
-            false => Verdict::Keep,
-        };
-        context.network.verdict(gossip.id, gossip.from, verdict);
+            .read(|core, _| core.attestation_receivers(&node));
+        if receivers.is_empty() && network.key_of(gossip.from) == node {
+            return network.verdict(gossip.id, gossip.from, Verdict::Keep);
+        }
+        let peers = receivers.iter().filter_map(|key| network.peer_of(key));
+        network.accept_and_forward(gossip.id, gossip.from, peers.collect());
     };
     // Nodes behind this one may have missed it. Gossip's duplicate cache bounds the rate of repeats.
     if chain.may_repeat_divergence(attestation.claim()) {
