@@ -243,6 +243,7 @@ Examples:
     #[command(after_help = "\
 Examples:
   tintype verify roots                       # all nodes in --dir, and its remotes
+  tintype verify roots --strict              # fails unless all validators are known to agree
   tintype verify roots --node paris --node http://192.0.2.7:26001
   tintype verify chain                       # from the genesis, like a light client
   tintype verify chain --node http://192.0.2.7:26001 --trusting-period 7d

@@ -51,6 +51,8 @@ use std::{
     time::Duration,
 };
 
+/// The advice for a node that a check expected on another chain.
+pub const OTHER_CHAIN_HELP: &str = "check the node's URL (see `tintype remote list`) and its genesis.json, or set --dir to the folder of its chain";
 /// How long a node on this machine may take for its status. It may be paused.
 const LOCAL_TIMEOUT: Duration = Duration::from_millis(1500);
 /// Another host may need a name lookup and a TLS handshake first.
@@ -167,6 +169,8 @@ pub struct Selection {
     pub others: Vec<KnownNode>,
     /// Whether the user named them.
     pub is_given: bool,
+    /// Whether even nodes that the user named must run the chain of the folder's genesis.
+    is_bound: bool,
 }
 
 impl Selection {
@@ -193,7 +197,16 @@ impl Selection {
             nodes: if is_given { nodes } else { known },
             others: if is_given { Vec::new() } else { others },
             is_given,
+            is_bound: false,
         })
+    }
+
+    /// For a check, which must not pass for another chain than that of a folder that the user chose.
+    /// The default folder may be a testnet that has nothing to do with the named nodes.
+    #[must_use]
+    pub fn bound_to_genesis(mut self, is_dir_given: bool) -> Self {
+        self.is_bound = is_dir_given && Testnet::at(&self.dir).genesis_file().exists();
+        self
     }
 
     /// Leaves out the nodes that nobody has named. A firewall may hide their APIs for good.
@@ -222,9 +235,9 @@ impl Selection {
     }
 
     /// The chain that these nodes should run, if those that answer run `found`. That is the chain
-    /// of the folder, unless the user named only nodes of other chains.
+    /// of the folder, unless the user named only nodes of other chains. See [`Self::bound_to_genesis`].
     pub fn expected_chain(&self, own: Option<ChainId>, found: &[ChainId]) -> Option<ChainId> {
-        let own = own.filter(|own| !self.is_given || found.contains(own));
+        let own = own.filter(|own| self.is_bound || !self.is_given || found.contains(own));
         own.or(found.first().copied())
     }
 }

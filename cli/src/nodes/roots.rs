@@ -1,10 +1,10 @@
 //! The state roots of several nodes at one height, and whether they agree.
 
 use super::{
-    KnownNode, REMOTE_TIMEOUT, Selection,
+    KnownNode, OTHER_CHAIN_HELP, REMOTE_TIMEOUT, Selection,
     agreement::{
-        self, AnsweringNode, Certifier, ComparisonOptions, ComparisonRole, JudgedNode,
-        NodeToCompare, NodeVerdict, RootComparison, RootVerdict, UnknownReason, text::NamedVerdict,
+        self, AnsweringNode, ComparisonOptions, ComparisonRole, JudgedNode, NodeToCompare,
+        NodeVerdict, RootComparison, RootVerdict, UnknownReason, text::NamedVerdict,
     },
     ask_all, chain_of, none_answers, other_chain_text,
     others::{self, OtherNode},
@@ -37,6 +37,8 @@ pub struct Roots {
     pub not_compared: Vec<String>,
     /// The further validators and members, which need not answer.
     pub others: Vec<OtherNode>,
+    /// The number of validators whose roots were not compared. `None` if no block is certified.
+    pub validators_not_checked: Option<usize>,
     /// `None` if there is nothing to trust, or no node has a valid one for this height.
     pub certificate: Option<CertifiedRoot>,
     /// Describes a false certificate, or two valid ones for one height.
@@ -117,11 +119,7 @@ pub struct LeftOutNode {
 }
 
 /// [`compare`] for the nodes of a selection. It names those that it leaves out.
-pub fn compare_nodes(
-    selection: &Selection,
-    height: Option<Height>,
-    certifier: Option<&Certifier>,
-) -> Result<Roots> {
+pub fn compare_nodes(selection: &Selection, options: ComparisonOptions<'_>) -> Result<Roots> {
     let answers = ask_all(&selection.nodes, |node| node.answer(REMOTE_TIMEOUT));
     let found: Vec<ChainId> = answers
         .iter()
@@ -148,13 +146,11 @@ pub fn compare_nodes(
         )));
     }
     let options = ComparisonOptions {
-        certifier,
-        height,
         prefers_common_height: true,
-        adds_validators: !selection.is_given,
+        ..options
     };
     let (comparison, others) = others::compare_all(selection, nodes, Some(chain), options);
-    let mut roots = report(&comparison, height.is_some())?;
+    let mut roots = report(&comparison, options.height.is_some())?;
     for ((known, judged), failure) in selection.nodes.iter().zip(&comparison.nodes).zip(failures) {
         let hidden = |absence| OtherNode::if_hidden(known, judged, selection, absence, true);
         if let Some(other) = own_absence.as_ref().and_then(hidden) {
@@ -188,7 +184,11 @@ fn to_compare(
         Ok(answer) => {
             let why = other_chain_text(answer.document.status.chain_id, chain);
             let message = format!("{} {why}", without_passwords(node.name()));
-            (why, Skipped, Failure::failed("other_chain", message))
+            (
+                why,
+                Skipped,
+                Failure::failed("other_chain", message).help(OTHER_CHAIN_HELP),
+            )
         }
         Err(failure) => match node.member().map(process_state) {
             Some(ProcessState::Stopped) => ("stopped".into(), Skipped, failure),
@@ -282,6 +282,7 @@ fn report(comparison: &RootComparison, is_height_given: bool) -> Result<Roots> {
             .map(|judged| judged.node.name.clone())
             .collect(),
         others: Vec::new(),
+        validators_not_checked: comparison.validators_not_checked,
         certificate: comparison.block.as_ref().map(|block| CertifiedRoot {
             height,
             root: block.header.state_root,

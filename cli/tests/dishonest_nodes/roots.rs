@@ -2,7 +2,7 @@
 
 use super::{Chain, World, comparing::corrupted_chain};
 use crate::chain::error;
-use harness::program::assert_has;
+use harness::program::{assert_has, split_args};
 use ledger::{
     envelope::{Attestation, AttestedRoot},
     hash::StateRoot,
@@ -237,4 +237,35 @@ fn an_old_node_can_only_report_that_a_hidden_validator_differs() {
     });
     world.program().ok(&format!("remote add old {url}"));
     world.program().fails("verify roots", 4, "roots_differ");
+}
+
+#[test]
+fn a_strict_check_needs_a_certified_root_of_every_validator() {
+    let world = World::new();
+    let line = format!("verify roots --node {}", pair(&world.chain, |_, _| {}));
+    assert_eq!(world.program().ok(&line)["validators_not_checked"], 1);
+    let text = world.program().run(&split_args(&line)).stdout;
+    let first = text.lines().next().unwrap();
+    assert!(first.ends_with("; 1 validator was not checked"), "{text}");
+    world
+        .program()
+        .fails(&format!("{line} --strict"), 4, "not_compared");
+
+    let claim = AttestedRoot {
+        height: Height(1),
+        root: world.chain.block(1).state_root,
+    };
+    let chain_id = world.chain.genesis.chain_id();
+    let signed = cli::api::SignedRoot::from(Attestation::new(&key(1), &chain_id, claim));
+    let url = named(&world.chain, "api", move |target, response| {
+        if target.starts_with("/v1/attestations") {
+            *response = (200, json!({"attestations": [signed]}));
+        }
+    });
+    let line = format!("verify roots --strict --node {url}");
+    assert_eq!(world.program().ok(&line)["validators_not_checked"], 0);
+
+    std::fs::remove_file(world.dir.path().join("genesis.json")).unwrap();
+    let line = format!("{line},{}", world.honest());
+    world.program().fails(&line, 4, "not_compared");
 }

@@ -17,6 +17,8 @@ const SOURCES_MAX = 3;
 const HEADERS_MAX = 40;
 /** How many attested heights without a header are compared with the nodes that answer. */
 const PRUNED_MAX = 4;
+/** How many blocks the attestations of the newest snapshot get to arrive. The command line has the same. */
+const ARRIVAL_BLOCKS = 10;
 
 const attestation = struct({ chain: hash, height: u64, root: hash });
 
@@ -53,13 +55,14 @@ export class RootReader {
     const snapshots = roots.comparedSnapshots(nodes).reverse();
     const disputed = ascending(nodes.flatMap((node) => differsAt(node) ?? [])).slice(0, 1);
     const attested = await this.#readAttestations(nodes, sources);
+    const due = attested.size > 0 ? await this.#readDue(sources) : 0;
     const signed = ascending([...attested.values()].map((one) => one.height));
     // Nodes remember their roots for longer than they keep pruned headers.
     const pruned = signed.filter((at) => sources.every((node) => node.earliest > at)).slice(-PRUNED_MAX);
     const claimed = await Promise.all(nodes.map((node) => this.#readRoots(node, newest, [...disputed, ...pruned, ...snapshots])));
     const heights = [newest, ...signed, ...claimed.flatMap((one) => [...one.keys()])];
     const headers = await this.#readHeaders([...new Set(heights)], sources);
-    Object.assign(roots, { newest, headers, attested, claimed: new Map(nodes.map(({ url }, index) => [url, claimed[index]])) });
+    Object.assign(roots, { newest, headers, attested, due, claimed: new Map(nodes.map(({ url }, index) => [url, claimed[index]])) });
     return this.#requests;
   }
 
@@ -111,6 +114,21 @@ export class RootReader {
     // Nodes of earlier releases lack the route.
     for (const source of sources.slice(0, SOURCES_MAX)) await read(source).catch(() => {});
     return attested;
+  }
+
+  /** The last snapshot that every running validator has attested. @param {NetworkNode[]} sources */
+  async #readDue(sources) {
+    for (const source of sources.slice(0, SOURCES_MAX)) {
+      try {
+        const pictures = (await this.#get(source, '/v1/pictures').catch(unless('not_found')))?.pictures;
+        const all = pictures ? [...pictures.earlier, pictures.newest].map(({ height }) => height) : [];
+        const [newest = 0, previous = 0] = ascending(all.filter((height) => height <= source.height)).reverse();
+        return newest + ARRIVAL_BLOCKS <= source.height ? newest : previous;
+      } catch {
+        // The next node may answer.
+      }
+    }
+    return Infinity;
   }
 
   /** @type {(heights: number[], sources: NetworkNode[]) => Promise<import('./roots.js').Roots['headers']>} */

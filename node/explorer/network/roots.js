@@ -22,6 +22,8 @@ export class Roots {
   claimed = new Map();
   /** Verified attestations by public key. @type {Map<string | null, { height: number, root: string }>} */
   attested = new Map();
+  /** A validator whose attestation is below this snapshot height may have halted. */
+  due = 0;
 
   /** @type {(heights: number[]) => void} */
   addHeights(heights) {
@@ -52,7 +54,7 @@ export class Roots {
         source: answers ? 'api' : 'attestation',
         diverged_at: isWanted(divergedAt) ? divergedAt : undefined,
         is_witness: answers,
-        is_absent: isNow && (isOutdated || Boolean(absence)),
+        is_absent: isNow && (isOutdated || Boolean(absence) || Boolean(attested && attested.height < this.due)),
       });
     });
     const certified = Object.fromEntries([...this.headers].map(([height, header]) => [height, header.state_root]));

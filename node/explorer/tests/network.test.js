@@ -388,6 +388,8 @@ test('a node that stops answering is unknown, unless its attestation speaks for 
   assert.match(nodesPage(network), /The state of node3 is unknown/);
   network.roots.attested.set('k3', { height: 10, root: 'r' });
   assert.match(nodesPage(network), /node3agrees at 10 · its attestation/);
+  network.roots.due = 11;
+  assert.match(nodesPage(network), /node3unknown · it has not attested the last snapshot/);
   says(network, 'node0', figure(4, 3));
   assert.match(nodesPage(network), /node3unknown · it has stopped voting/);
 });

@@ -11,7 +11,7 @@ const REASONS = {
   no_root: 'no state root yet',
   no_certificate: 'no valid certificate',
   nothing_to_compare: 'nothing to compare with',
-  absent: 'it has stopped voting',
+  absent: 'it has not attested the last snapshot',
 };
 
 /** @type {(context: Context, rowsMax?: number) => Content} */
@@ -59,10 +59,11 @@ function row(node, network) {
 }
 
 /** @type {(node: NetworkNode, network: Summary) => Content} */
-function describe({ name, verdict, verdictTime, answers, isValidator }, network) {
+function describe({ name, verdict, verdictTime, answers, isValidator, absence }, network) {
   if (verdict.result === 'unknown') {
     const isSilent = verdict.reason === 'no_root' && !answers;
-    const reason = verdict.reason === 'absent' && !hasCurrentNode(network.nodes) ? 'no node gets new blocks' : REASONS[verdict.reason];
+    const halt = hasCurrentNode(network.nodes) ? absence && 'it has stopped voting' : 'no node gets new blocks';
+    const reason = (verdict.reason === 'absent' && halt) || REASONS[verdict.reason];
     return h('span', { class: 'soft' }, 'unknown · ', isSilent ? ['no answer', isValidator && ' or attestation'] : reason);
   }
   const { result, height, evidence, compared_with } = verdict;

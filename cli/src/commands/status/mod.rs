@@ -5,6 +5,7 @@ mod peers;
 use crate::{
     failure::{Exit, Failure, Result},
     nodes::{
+        OTHER_CHAIN_HELP,
         agreement::text,
         context::Context,
         none_answers,
@@ -47,7 +48,7 @@ pub fn run(context: &Context, args: &StatusArgs) -> Result {
     if args.peers {
         return peers::show(context, &given);
     }
-    let mut poller = Poller::of(&context.dir, given);
+    let mut poller = Poller::of(&context.dir, given).bound_to_genesis(context.dir_given);
     if args.watch {
         return view::watch_until_closed(out, &mut poller);
     }
@@ -177,8 +178,9 @@ fn check_answers(status: &NetworkStatus) -> Result {
     }
     match troubles(status, |node| node.other_chain_text(status.chain_id)) {
         None => Ok(()),
-        Some(message) => Err(Failure::new(Exit::Disagreement, "other_chain", message)
-            .help("check its URL with `tintype remote list`, and its genesis.json")),
+        Some(message) => {
+            Err(Failure::new(Exit::Disagreement, "other_chain", message).help(OTHER_CHAIN_HELP))
+        }
     }
 }
 

@@ -31,6 +31,9 @@ pub enum VerifyCommand {
         /// Trust this block instead of the genesis. Get the hash from a source you trust
         #[arg(long, value_name = "HEIGHT:HASH")]
         trust: Option<Checkpoint>,
+        /// Fail unless every validator and every selected node agrees with a certified root
+        #[arg(long)]
+        strict: bool,
     },
     /// Verify the certificates up to the latest block, like a light client
     Chain(chain::ChainArgs),
@@ -57,7 +60,11 @@ struct LedgerReport {
 /// Exit code 4 if nodes disagree, or if verification fails.
 pub fn run(context: &Context, command: &VerifyCommand) -> Result {
     match command {
-        VerifyCommand::Roots { height, trust } => roots::run(context, height.map(Height), *trust),
+        VerifyCommand::Roots {
+            height,
+            trust,
+            strict,
+        } => roots::run(context, height.map(Height), *trust, *strict),
         VerifyCommand::Chain(args) => chain::run(context, args),
         VerifyCommand::Answer(args) => answer::run(context, args),
         VerifyCommand::Ledger { ledger } => verify_node_ledger(context, ledger.as_deref()),

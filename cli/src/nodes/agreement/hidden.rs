@@ -2,9 +2,12 @@
 
 use super::{AnsweringNode, Certifier, SOURCES_MAX};
 use crate::nodes::ask_all;
-use client::api::{Attestations, ListedNode, Nodes, paths};
+use client::api::{Attestations, ListedNode, Nodes, PictureList, paths};
 use ledger::{envelope::AttestedRoot, keys::PublicKey, units::Height};
 use std::collections::{BTreeMap, BTreeSet};
+
+/// How many blocks the attestations of the newest snapshot get to arrive. The explorer has the same.
+const ARRIVAL_BLOCKS: u64 = 10;
 
 /// The newest validly signed root of each of these validators, up to `height`.
 pub(super) fn attested_roots(
@@ -41,6 +44,31 @@ pub(super) fn attested_roots(
     newest
 }
 
+/// The last snapshot height that every running validator has attested when the chain is at `height`.
+/// Returns `None` if no source lists its snapshots.
+pub(super) fn due_height(height: Height, sources: &[&AnsweringNode]) -> Option<Height> {
+    let sources = &sources[..sources.len().min(SOURCES_MAX)];
+    // Each snapshot of the whole chain has a picture. A node's own list also has local snapshots.
+    let answers = ask_all(sources, |source| {
+        match source
+            .client
+            .get_within::<PictureList>(paths::PICTURES, source.limit)
+        {
+            Ok(list) => Some(last_due(list.pictures.heights(), height)),
+            Err(error) => (error.code == "not_found").then_some(Height::GENESIS),
+        }
+    });
+    answers.into_iter().flatten().max()
+}
+
+fn last_due(snapshots: impl Iterator<Item = Height>, height: Height) -> Height {
+    let mut taken = BTreeSet::from_iter(snapshots.filter(|at| *at <= height));
+    let newest = taken
+        .pop_last()
+        .filter(|at| at.after(ARRIVAL_BLOCKS) <= height);
+    newest.or_else(|| taken.pop_last()).unwrap_or_default()
+}
+
 /// The entries of `source` for these validators. A name from the genesis replaces the listed one.
 pub(super) fn listed(
     validators: &[PublicKey],
@@ -61,4 +89,17 @@ pub(super) fn listed(
     let mut listed = Vec::from_iter(validators.iter().map(entry));
     listed.sort_by(|a, b| a.name.cmp(&b.name));
     listed
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_snapshot_is_due_after_some_blocks_or_with_the_next_one() {
+        let snapshots = [100, 200, 203].map(Height);
+        for (height, due) in [(109, 0), (110, 100), (202, 100), (203, 200), (213, 203)] {
+            assert_eq!(last_due(snapshots.into_iter(), Height(height)), Height(due));
+        }
+    }
 }

@@ -112,6 +112,16 @@ impl NodeVerdict {
             .is_some_and(|own| own.compared_with != RootReference::Nodes)
     }
 
+    pub const fn agrees_with_certificate(&self) -> bool {
+        matches!(
+            self.result,
+            RootVerdict::Agrees(ComparedRoot {
+                compared_with: RootReference::Certificate,
+                ..
+            })
+        )
+    }
+
     pub const fn agrees(&self) -> bool {
         matches!(self.result, RootVerdict::Agrees(_))
     }
@@ -140,6 +150,9 @@ pub struct RootComparison {
     /// The given nodes in their order, and then the `added` validators.
     pub nodes: Vec<JudgedNode>,
     pub added: Vec<ListedNode>,
+    /// The number of validators that have no verdict, or an unknown one. `None` without a certified
+    /// block, which would name them.
+    pub validators_not_checked: Option<usize>,
     /// Describes a false certificate, or two valid ones for one height.
     pub certificate_fault: Option<String>,
     /// Whether there is a genesis or a block to verify certificates with.

@@ -37,7 +37,7 @@ impl<'a> Survey<'a> {
         for node in given {
             nodes.push(SurveyedNode::new(node, &nodes, options.height));
         }
-        // With --node, the nodes may run another chain than the folder.
+        // With --node, the nodes may run another chain than the default folder.
         if let Some(first) = nodes.iter().find_map(SurveyedNode::answer) {
             let chain = first.document.status.chain_id;
             options.certifier = options.certifier.filter(|one| one.applies_to(chain));
@@ -215,23 +215,21 @@ impl<'a> Survey<'a> {
         };
         let sources = self.sources(height);
         let attested = hidden::attested_roots(&wanted, height, &sources);
-        let has_current_source = self.current_sources().next().is_some();
-        let absent = self
-            .current_sources()
-            .find_map(|one| one.document.absence.absent_validators.clone());
-        for (node, key) in self.nodes.iter_mut().zip(keys) {
+        let due = match self.options.height {
+            None if !attested.is_empty() => hidden::due_height(height, &sources),
+            only => only,
+        };
+        for (at, key) in keys.into_iter().enumerate() {
             let Some(key) = key else { continue };
+            let claim = attested.get(&key);
+            let doubt = claim.and_then(|claim| self.doubt(&key, claim.height, due));
+            let node = &mut self.nodes[at];
             node.claims.source = RootSource::Attestation;
-            let Some(claim) = attested.get(&key) else {
-                continue;
-            };
-            node.claims.roots.insert(claim.height, claim.root);
-            node.claims.is_absent = node.node.role == ComparisonRole::Skipped
-                || match self.options.height {
-                    Some(only) => claim.height < only,
-                    None if !has_current_source => true,
-                    None => absent.iter().flatten().any(|one| one.public_key == key),
-                };
+            node.claims
+                .roots
+                .extend(claim.map(|claim| (claim.height, claim.root)));
+            node.claims.is_absent = node.node.role == ComparisonRole::Skipped || doubt.is_some();
+            node.doubt = doubt;
         }
         self.certify_claims();
         // Nodes remember their roots for longer than they keep pruned headers.
@@ -240,6 +238,30 @@ impl<'a> Survey<'a> {
         for height in uncertified.into_iter().rev().take(UNCERTIFIED_HEIGHTS_MAX) {
             self.ask_everybody(height);
         }
+    }
+
+    /// Why a validator may have halted since it has `attested` a height. Not every node hears who
+    /// is absent, but each one sees that an attestation of the height `due` is missing.
+    fn doubt(&self, key: &PublicKey, attested: Height, due: Option<Height>) -> Option<String> {
+        if let Some(only) = self.options.height {
+            return (attested < only).then(|| format!("its attestation is for height {attested}"));
+        }
+        if self.current_sources().next().is_none() {
+            return Some("no node that answers gets new blocks".into());
+        }
+        let absent = (self.current_sources())
+            .find_map(|one| one.document.absence.absent_validators.as_ref());
+        if absent
+            .into_iter()
+            .flatten()
+            .any(|one| one.public_key == *key)
+        {
+            return Some("it has stopped voting".into());
+        }
+        let Some(due) = due else {
+            return Some("no node lists the snapshots that it should have attested".into());
+        };
+        (attested < due).then(|| format!("it has not attested the snapshot at height {due}"))
     }
 
     /// Pruning excuses a missing certificate, but never for a node's newest block.
@@ -359,13 +381,9 @@ impl<'a> Survey<'a> {
                 format!("{refusal}; no node serves its attestation")
             }
             UnknownReason::NoRoot => refusal.to_owned(),
-            UnknownReason::Absent if self.options.height.is_some() => {
-                format!("{refusal}; its attestation is for height {highest}")
+            UnknownReason::Absent => {
+                format!("{refusal}; {}", node.doubt.as_deref().unwrap_or_default())
             }
-            UnknownReason::Absent if self.current_sources().next().is_none() => {
-                format!("{refusal}; no node that answers gets new blocks")
-            }
-            UnknownReason::Absent => format!("{refusal}; it has stopped voting"),
             UnknownReason::NothingToCompare if highest == Height::GENESIS => {
                 "it has no block yet".into()
             }
@@ -420,8 +438,17 @@ impl<'a> Survey<'a> {
         });
         let differs = (self.nodes.iter().zip(&verdicts))
             .any(|(node, verdict)| self.decides(node) && verdict.difference().is_some());
+        let is_checked = |key: PublicKey| {
+            let mut judged = self.nodes.iter().zip(&verdicts);
+            judged.any(|(one, verdict)| one.node.key == Some(key) && verdict.compared().is_some())
+        };
+        let validators_not_checked = self.newest_block().map(|block| {
+            let validators = block.validators.iter();
+            validators.filter(|one| !is_checked(one.public_key)).count()
+        });
         RootComparison {
             height,
+            validators_not_checked,
             differs,
             block: height.and_then(|height| self.block(height)).cloned(),
             nodes: self.nodes.iter().zip(verdicts).map(judged).collect(),

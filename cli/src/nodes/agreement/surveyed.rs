@@ -13,6 +13,8 @@ pub(super) struct SurveyedNode {
     pub node: NodeToCompare,
     pub claims: NodeClaims,
     pub same_as: Option<String>,
+    /// Why its attestation cannot show that it still agrees.
+    pub doubt: Option<String>,
     /// The heights for which its API has returned no root, with the reasons.
     pub refusals: BTreeMap<Height, String>,
 }
@@ -41,6 +43,7 @@ impl SurveyedNode {
             node,
             claims,
             same_as,
+            doubt: None,
             refusals: BTreeMap::new(),
         }
     }

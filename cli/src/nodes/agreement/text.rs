@@ -89,7 +89,7 @@ pub fn difference(nodes: &[NamedVerdict<'_>]) -> Option<String> {
 }
 
 /// One line about all nodes, which begins with those that differ or are unknown.
-pub fn headline(nodes: &[NamedVerdict<'_>]) -> String {
+pub fn headline(nodes: &[NamedVerdict<'_>], has_trust: bool) -> String {
     let mut parts = Vec::from_iter(difference(nodes));
     let unknown: Vec<&str> = (nodes.iter())
         .filter(|(_, verdict)| verdict.result.compared().is_none())
@@ -101,10 +101,12 @@ pub fn headline(nodes: &[NamedVerdict<'_>]) -> String {
         _ => parts.push(format!("the states of {} are unknown", names(&unknown))),
     }
     let agreeing = Vec::from_iter(nodes.iter().filter(|(_, verdict)| verdict.agrees()));
-    let mut roots = agreeing
+    let reference = if !has_trust {
+        ""
+    } else if !agreeing
         .iter()
-        .filter_map(|(_, verdict)| verdict.result.compared());
-    let reference = if !roots.all(|one| one.compared_with == RootReference::Certificate) {
+        .all(|(_, verdict)| verdict.agrees_with_certificate())
+    {
         ", but without a certificate"
     } else if parts.is_empty() {
         " with the certified state"
@@ -120,6 +122,9 @@ pub fn headline(nodes: &[NamedVerdict<'_>]) -> String {
             agreeing.len(),
             nodes.len()
         )),
+    }
+    if !has_trust {
+        parts.push("no certificate was checked".into());
     }
     parts.join("; ")
 }

@@ -61,6 +61,9 @@ pub struct NetworkStatus {
     pub agreement: Option<Agreement>,
     /// Describes a false certificate, or two valid ones for one height.
     pub certificate_fault: Option<String>,
+    /// Whether there is a genesis of these nodes' chain to verify certificates with.
+    #[serde(skip)]
+    pub has_trust: bool,
     /// What the node `reported_by` says.
     #[serde(flatten)]
     pub absence: Absence,
@@ -137,6 +140,7 @@ pub struct Poller {
     folders: FolderCache,
     is_patient: bool,
     asks_found: bool,
+    is_dir_given: bool,
 }
 
 /// A node, and the client and the time for asking it, unless it is known not to answer.
@@ -165,7 +169,15 @@ impl Poller {
             folders: FolderCache::default(),
             is_patient: false,
             asks_found: true,
+            is_dir_given: false,
         }
+    }
+
+    /// See [`Selection::bound_to_genesis`].
+    #[must_use]
+    pub const fn bound_to_genesis(mut self, is_dir_given: bool) -> Self {
+        self.is_dir_given = is_dir_given;
+        self
     }
 
     /// For a verdict, which must not take a slow node for a dead one. A live view cannot wait.
@@ -208,6 +220,7 @@ impl Poller {
             nodes: known,
             others: Vec::new(),
             is_given: false,
+            is_bound: false,
         };
         let (comparison, others) = others::compare_all(&selection, selected, poller.chain, options);
         poller.diagnose(&selection.nodes, &mut nodes, &comparison, faults);
@@ -246,6 +259,7 @@ impl Poller {
             dir: self.dir.display().to_string(),
             agreement: Agreement::of(&comparison, &nodes),
             certificate_fault: comparison.certificate_fault.clone(),
+            has_trust: comparison.has_trust,
             absence: reporter.map(|n| n.absence.clone()).unwrap_or_default(),
             reported_by: reporter.map(|node| node.name.clone()),
             nodes,
@@ -354,6 +368,7 @@ impl Poller {
                 nodes: local_nodes(&self.dir)?,
                 others: Vec::new(),
                 is_given: false,
+                is_bound: false,
             },
         };
         if selection.nodes.is_empty() && self.given.is_some() {
@@ -364,7 +379,7 @@ impl Poller {
             written if written != self.genesis_written => self.read_genesis()?,
             Some(_) => {}
         }
-        Ok(selection)
+        Ok(selection.bound_to_genesis(self.is_dir_given))
     }
 
     fn read_genesis(&mut self) -> Result {

@@ -69,7 +69,7 @@ fn render_within(status: &NetworkStatus, columns: usize) -> String {
 }
 
 struct ViewParts {
-    /// Empty unless a node differs.
+    /// Empty unless a node differs, or no certificate could be checked.
     headline: Vec<String>,
     table: String,
     notes: Vec<String>,
@@ -86,10 +86,12 @@ fn parts_within(status: &NetworkStatus, columns: usize) -> ViewParts {
     let verdicts = status.verdicts();
     let mut headline = Vec::new();
     let mut notes = Vec::new();
-    if verdicts.iter().any(|(_, verdict)| verdict.differs()) {
-        headline.push(text::headline(&verdicts));
+    let summary = text::headline(&verdicts, status.has_trust);
+    let is_uncertified = !status.has_trust && status.agreement.is_some();
+    if is_uncertified || verdicts.iter().any(|(_, verdict)| verdict.differs()) {
+        headline.push(summary);
     } else if let Some(oldest) = text::oldest_evidence(&verdicts) {
-        notes.push(format!("{} ({oldest})", text::headline(&verdicts)));
+        notes.push(format!("{summary} ({oldest})"));
     }
     notes.extend(notes::below_table(status));
     notes.extend(others::text(&status.others).lines().map(str::to_owned));

@@ -42,6 +42,7 @@ fn status() -> NetworkStatus {
         ..NodeStatus::without_details(&format!("node{index}"), State::Running, validator)
     };
     NetworkStatus {
+        has_trust: true,
         faults: Vec::new(),
         chain_id: Some(ChainId([1; 32])),
         absence: client::api::Absence::default(),

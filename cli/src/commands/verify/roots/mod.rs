@@ -7,8 +7,8 @@ use crate::{
     governance::changes::validator_names,
     names::Names,
     nodes::{
-        KnownNode, Selection,
-        agreement::{Certifier, NodeVerdict, RootVerdict, UnknownReason, text},
+        KnownNode, OTHER_CHAIN_HELP, Selection,
+        agreement::{Certifier, ComparisonOptions, NodeVerdict, RootVerdict, UnknownReason, text},
         context::Context,
         proofs::proof_checker,
         roots::{Roots, compare_nodes},
@@ -20,25 +20,45 @@ use ledger::{light::Checkpoint, text::secrets::without_passwords, units::Height}
 use report::report;
 use std::time::Duration;
 
-/// How long the other nodes get for a block that one node has just committed.
+/// How long the other nodes get for a block that one node has just committed, or for its attestation.
 const NEW_BLOCK_DELAY: Duration = Duration::from_secs(2);
 const CATCH_UP: &str = "wait until the nodes run and have caught up; `tintype status` shows their heights, and what holds them back";
 const VERIFY_CHAIN: &str = "check --trust, if you gave it, and run `tintype verify chain`, which shows a false header or both branches of a fork";
 
 /// # Errors
 /// Exit code 4 if nodes disagree or cannot be compared, 5 if one does not answer. The nodes of a
-/// testnet are stopped at will, so those are only named.
-pub fn run(context: &Context, height: Option<Height>, trust: Option<Checkpoint>) -> Result {
-    let selection = context.selection()?;
+/// testnet are stopped at will, so those are only named, unless the check `is_strict`.
+pub fn run(
+    context: &Context,
+    height: Option<Height>,
+    trust: Option<Checkpoint>,
+    is_strict: bool,
+) -> Result {
+    // A trusted block replaces the folder's genesis.
+    let selection = context
+        .selection()?
+        .bound_to_genesis(context.dir_given && trust.is_none());
     let certifier = Certifier::of_folder(&context.dir, trust)?;
+    let options = ComparisonOptions {
+        certifier: certifier.as_ref(),
+        height,
+        adds_validators: is_strict || !selection.is_given,
+        ..ComparisonOptions::default()
+    };
     let is_alone = |roots: &Roots| has_several(&selection, roots) && roots.distinct() < 2;
-    let mut roots = compare_nodes(&selection, height, certifier.as_ref())?;
-    if is_alone(&roots) && roots.nodes.len() > 1 {
+    let strict_failure = |roots: &Roots| is_strict.then(|| not_proven(roots)).flatten();
+    let mut roots = compare_nodes(&selection, options)?;
+    let may_be_early = roots.agree && roots.has_trust && strict_failure(&roots).is_some();
+    if may_be_early || is_alone(&roots) && roots.nodes.len() > 1 {
         std::thread::sleep(NEW_BLOCK_DELAY);
-        roots = compare_nodes(&selection, height, certifier.as_ref())?;
+        roots = compare_nodes(&selection, options)?;
     }
     name_signers(context, &selection, &mut roots);
-    let Some(failure) = failure(&selection, &roots, is_alone(&roots)) else {
+    let failure = match failure(&selection, &roots, is_alone(&roots)) {
+        Some(failure) if failure.exit == Exit::Disagreement => Some(failure),
+        other => strict_failure(&roots).or(other),
+    };
+    let Some(failure) = failure else {
         context.out.result(&roots, || report(&roots));
         if selection.is_given {
             warn_of_dispute(context, &roots);
@@ -116,9 +136,10 @@ fn failure(selection: &Selection, roots: &Roots, is_alone: bool) -> Option<Failu
         return Some(Failure::new(Exit::Disagreement, "roots_differ", dispute).help(help));
     }
     if roots.left_out.iter().any(|node| node.has_other_chain) {
-        let help = "check its URL with `tintype remote list`, and its genesis.json";
         let message = format!("not compared: {reasons}");
-        return Some(Failure::new(Exit::Disagreement, "other_chain", message).help(help));
+        return Some(
+            Failure::new(Exit::Disagreement, "other_chain", message).help(OTHER_CHAIN_HELP),
+        );
     }
     if let Some(failure) = not_compared(roots) {
         return Some(failure);
@@ -152,6 +173,34 @@ fn failure(selection: &Selection, roots: &Roots, is_alone: bool) -> Option<Failu
         let message = format!("only {answering} of {all} nodes have answered; {reasons}");
         Failure::unreachable(message).help("start the node, or name the others with --node")
     })
+}
+
+/// The error of `--strict`. Each validator has a verdict then, unless no block is certified.
+fn not_proven(roots: &Roots) -> Option<Failure> {
+    let failed = |message: String| Failure::new(Exit::Disagreement, "not_compared", message);
+    if !roots.has_trust {
+        let help = "set --dir to the folder with the chain's genesis.json, or pass --trust";
+        return Some(failed("no certificate was checked".into()).help(help));
+    }
+    let selected = roots.nodes.iter().map(|node| (&node.name, &node.verdict));
+    let left_out = roots
+        .left_out
+        .iter()
+        .map(|node| (&node.name, &node.verdict));
+    let validators = roots.others.iter().filter(|node| node.validator);
+    let required = selected
+        .chain(left_out)
+        .chain(validators.map(|node| (&node.name, &node.verdict)));
+    let unproven = required.filter(|(_, verdict)| !verdict.agrees_with_certificate());
+    let reasons = text::reasons(unproven.map(|(name, verdict)| {
+        let why = verdict.why.as_deref();
+        (
+            name.as_str(),
+            why.unwrap_or("no node has a certificate for its height"),
+        )
+    }));
+    let help = "start the nodes that are down, and wait until they have caught up. Validators whose APIs are not asked sign their roots at each snapshot: wait for the next, or run `tintype snapshot take`";
+    (!reasons.is_empty()).then(|| failed(format!("not compared: {reasons}")).help(help))
 }
 
 /// The error for nodes that answer, and still are not known to agree with the others.
@@ -244,7 +293,7 @@ mod tests {
         let mut selection = Selection::of(folder.path(), &[paris.url().to_owned()]).unwrap();
         let all = std::iter::once(&paris).chain(others.iter().copied());
         selection.nodes = all.cloned().map(KnownNode::Remote).collect();
-        let roots = compare_nodes(&selection, None, None).unwrap();
+        let roots = compare_nodes(&selection, ComparisonOptions::default()).unwrap();
         let is_alone = has_several(&selection, &roots) && roots.distinct() < 2;
         let failure = failure(&selection, &roots, is_alone);
         (report(&roots), failure.map(|f| f.code.into_owned()))
@@ -259,7 +308,11 @@ mod tests {
         let slow = at("oslo", "oslo", 40, "00");
         for (others, part, code) in [
             (&[][..], "only one node was asked", None),
-            (&[&rome], "all nodes agree, but without a certificate", None),
+            (
+                &[&rome],
+                "all nodes agree; no certificate was checked",
+                None,
+            ),
             (&[&rome, &slow], "60 blocks behind", None),
             (
                 &[&rome, &dead],

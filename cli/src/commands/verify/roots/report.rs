@@ -15,7 +15,13 @@ const ROWS_MAX: usize = 12;
 
 pub(super) fn report(roots: &Roots) -> String {
     let mut verdicts = roots.verdicts();
-    let headline = text::headline(&verdicts);
+    let mut headline = text::headline(&verdicts, roots.has_trust);
+    match roots.validators_not_checked {
+        None if roots.has_trust => headline += "; no validator was checked against a certificate",
+        None | Some(0) => {}
+        Some(1) => headline += "; 1 validator was not checked",
+        Some(count) => headline += &format!("; {count} validators were not checked"),
+    }
     verdicts.sort_by_key(|(_, verdict)| verdict.rank());
     let mut groups: Vec<(Vec<&str>, Vec<String>)> = Vec::new();
     for &(name, verdict) in &verdicts {
@@ -76,7 +82,10 @@ fn footer(roots: &Roots) -> Vec<String> {
         lines.push(format!("  {root}"));
     }
     if !roots.has_trust {
-        lines.push("no certificate was checked, because --dir has no genesis.json of the chain that these nodes run".into());
+        lines.push(
+            "to check certificates, set --dir to the folder with the genesis.json of these nodes"
+                .into(),
+        );
     }
     if roots.verdicts().len() == 1 {
         lines.push(
