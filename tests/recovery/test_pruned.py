@@ -210,5 +210,5 @@ class LeftBehind(Scene):
         for node in "bc":
             self.program.reach(node, left)
             self.assertEqual(net.get(node, "status")["origin"]["from"], "snapshot")
-        keepers = {log.parent.name for log in self.program.folder.glob("[bc]/ledger.set-aside-*")}
-        self.assertEqual(keepers, {"c"}, "a node that prunes deletes the log that its sync has overtaken")
+        eventually("b has pruned its old log", lambda: not [*self.program.folder.glob("b/ledger.set-aside-*")])
+        self.assertTrue([*self.program.folder.glob("c/ledger.set-aside-*/*.log")])

@@ -9,6 +9,7 @@ pub mod accepted_file;
 pub mod approvals_file;
 pub mod audit;
 pub mod config;
+pub mod earlier_logs;
 pub mod past;
 pub mod pictured_file;
 pub mod platform;

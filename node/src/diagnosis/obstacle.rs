@@ -34,6 +34,8 @@ pub struct Observations {
     pub next: Height,
     /// Whether a peer has that block.
     pub has_next: bool,
+    /// Whether a peer has reached that height, even if it has pruned the block.
+    pub has_peer_ahead: bool,
     /// Whether a peer has proven that the next block is final, but this node has not received it for a long time.
     pub is_left_behind: bool,
 }
@@ -107,6 +109,9 @@ fn no_blocks(observed: &Observations) -> Option<String> {
             Some(format!("no peer has block {next} any more, and {why}"))
         }
         _ if !observed.is_left_behind => None,
+        _ if !observed.has_peer_ahead => Some(format!(
+            "the chain has advanced, but no peer has reached block {next}: check the peers' own connections"
+        )),
         _ if observed.has_next => Some(format!(
             "the chain has advanced, but no peer sends block {next}, although some claim to have it"
         )),
@@ -161,6 +166,8 @@ mod tests {
         let mut observed = with_peers();
         assert_eq!(obstacle(&observed), None, "the chain may stand still");
         observed.is_left_behind = true;
+        assert_mentions(&observed, "no peer has reached block 7");
+        observed.has_peer_ahead = true;
         assert_mentions(
             &observed,
             "no peer has block 7 any more, and none offers a snapshot",

@@ -19,6 +19,7 @@ use node_folder::{
     accepted_file::{salvage_accepted, still_waiting},
     approvals_file,
     config::NodeDir,
+    earlier_logs,
     past::Past,
     pictured_file::read_pictured,
     versions,
@@ -60,8 +61,9 @@ fn missing_volume(dir: &NodeDir, folder: &Path) -> Option<String> {
 
 /// The logs beside a node's own, which ends at `last`, that may have the only copy of a block.
 ///
-/// A damaged log has intact blocks around the damage. A log that a resync has replaced counts only
-/// until the node has caught up with it. None counts that `testnet load` may have abandoned.
+/// A damaged log has intact blocks around the damage, and an earlier log those from before a jump.
+/// A log that a resync has replaced counts only until the node has caught up with it. None counts
+/// that `testnet load` may have abandoned.
 fn logs_set_aside(
     dir: &NodeDir,
     last: Height,
@@ -87,7 +89,8 @@ fn logs_set_aside(
         logs.into_iter()
     };
     let has_later_block = |log: &LogRemains| log.last() >= log.first().max(Some(last.next()));
-    let replaced = open("set-aside").filter(|(_, log)| has_later_block(log));
+    let replaced = open("set-aside")
+        .filter(|(path, log)| earlier_logs::is_marked(path) || has_later_block(log));
     let all = open("damaged").chain(replaced);
     all.filter(|(_, log)| !is_of_other_branch(log)).collect()
 }

@@ -33,6 +33,7 @@ use super::{
     movement_log::MovementLog,
 };
 use crate::{
+    earlier_logs::EarlierLogs,
     handle::{Position, ReadError},
     replica::{Alarm, Start},
 };
@@ -61,10 +62,7 @@ use std::{
     collections::HashSet,
     ops::RangeInclusive,
     path::Path,
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicBool, AtomicU64, Ordering},
-    },
+    sync::{Arc, Mutex, atomic::AtomicBool},
     time::{Duration, Instant},
 };
 use validator_sets::ValidatorSetStore;
@@ -79,6 +77,7 @@ pub struct ChainView {
     history: Option<History>,
     validator_sets: ValidatorSetStore,
     pub kept_headers: KeptHeaders,
+    pub earlier_logs: EarlierLogs,
     pub movements: MovementLog,
     pub fetched_blocks: FetchedBlocks,
     recent: Arc<Mutex<RecentStates>>,
@@ -86,9 +85,9 @@ pub struct ChainView {
     attestations: Mutex<Attestations>,
     state_dropper: StateDropper,
     /// The highest block that a peer has proven to be final.
-    highest_certified: AtomicU64,
+    highest_certified: Mutex<Option<CertifiedHeader>>,
     /// How long an idle chain may pause.
-    idle: Duration,
+    pub idle: Duration,
     #[cfg(test)]
     pub interruption: interruption::Interruption,
 }
@@ -122,6 +121,7 @@ impl ChainView {
         ))?;
         let tip = Tip::at_start(init.state, init.head, &validators);
         Ok(Self {
+            earlier_logs: EarlierLogs::open(init.blocks.dir()),
             blocks: init.blocks,
             index: init.index,
             history: init.history,
@@ -133,7 +133,7 @@ impl ChainView {
             failed_operations: Mutex::new(init.failed_operations),
             attestations: Mutex::default(),
             state_dropper,
-            highest_certified: AtomicU64::new(0),
+            highest_certified: Mutex::default(),
             idle: init.idle,
             #[cfg(test)]
             interruption: interruption::Interruption::default(),
@@ -298,12 +298,24 @@ impl ChainView {
 
     /// The highest block that a peer has proven to be final.
     pub fn highest_certified(&self) -> Height {
-        Height(self.highest_certified.load(Ordering::Relaxed))
+        let highest = lock(&self.highest_certified);
+        highest
+            .as_ref()
+            .map_or(Height::GENESIS, |head| head.header.height)
     }
 
-    pub fn record_certified(&self, height: Height) {
-        self.highest_certified
-            .fetch_max(height.0, Ordering::Relaxed);
+    /// The proof of [`Self::highest_certified`], if this node has not reached that block.
+    pub fn certified_ahead(&self) -> Option<CertifiedHeader> {
+        let highest = lock(&self.highest_certified).clone();
+        highest.filter(|head| head.header.height > self.latest())
+    }
+
+    /// Takes a header that the caller has verified.
+    pub fn record_certified(&self, head: &CertifiedHeader) {
+        let mut highest = lock(&self.highest_certified);
+        if (highest.as_ref()).is_none_or(|known| known.header.height < head.header.height) {
+            *highest = Some(head.clone());
+        }
     }
 
     /// Keeps the state that this node computed where the chain has another one, so that the two can be compared.

@@ -138,6 +138,7 @@ impl Health<'_> {
             executes_blocks,
             next,
             has_next: heads.has_block(next),
+            has_peer_ahead: heads.all().iter().any(|(_, peer)| peer.height >= next),
             is_left_behind: waits_for_blocks && chain.highest_certified() >= next,
         }
     }
@@ -150,7 +151,7 @@ impl Health<'_> {
     fn is_backfilling(&self) -> bool {
         let own = self.services.chain.first_block();
         let wanted = own.and_then(|first| first.previous());
-        self.services.backfills
+        self.services.backfill.is_some()
             && wanted.is_some_and(|height| self.services.heads.has_block(height))
     }
 

@@ -3,6 +3,7 @@
 mod facts;
 mod figures;
 mod folder;
+mod notices;
 mod stalled;
 #[cfg(test)]
 mod tests;
@@ -182,29 +183,6 @@ impl<'a> Health<'a> {
         let waiting = self.services.replica.waiting_for()?;
         let is_decided = self.services.chain.highest_certified() >= waiting.height;
         (!is_decided || !self.services.driver.is_downloading()).then_some(waiting)
-    }
-
-    /// What an operator may want to know although nothing is wrong, each as a sentence.
-    pub fn notices(&self) -> Vec<String> {
-        let Services { alarms, driver, .. } = self.services;
-        let saturated = driver.read(|core, now| core.saturated_links(now));
-        let names = saturated
-            .iter()
-            .map(|peer| alarms.label_of(&peer.address()));
-        let mut names: Vec<String> = names.collect();
-        names.sort();
-        let mut notices = self.services.directory.address_notices();
-        if !names.is_empty() {
-            let links = if names.len() == 1 { "link" } else { "links" };
-            notices.push(format!(
-                "saturated {links} to {}: this node's clients submit more than the bandwidth carries",
-                names.join(", ")
-            ));
-        }
-        if driver.is_downloading() && self.services.chain.stalled().is_some() {
-            notices.push("this node is downloading blocks over a slow link".into());
-        }
-        notices
     }
 
     /// Says how long this node still waits for the time of the genesis, if it does.

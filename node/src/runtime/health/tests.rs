@@ -117,7 +117,7 @@ impl Node {
             id, chain, heads, ..
         } = &*self.services;
         assert!(check_head(chain, &id.chain_id, &head));
-        chain.record_certified(height);
+        chain.record_certified(&head);
         heads.record(self.peer, status);
     }
 

@@ -2,7 +2,7 @@
 
 use super::clocks::ValidatorClocks;
 use crate::runtime::lock;
-use ledger::{hash::BlockHash, store::disk, units::Height};
+use ledger::{hash::BlockHash, light::Checkpoint, store::disk, units::Height};
 use serde::{Deserialize, Serialize};
 use std::{
     fmt, fs,
@@ -52,6 +52,10 @@ pub struct Diagnostics {
     pub logged_obstacle: Mutex<Option<String>>,
     /// Since when this validator follows the chain without voting.
     pub not_voting_since: Mutex<Option<Instant>>,
+    /// The block that the operator trusts, if this node is past it and could not compare it.
+    pub unchecked_trust: Mutex<Option<Checkpoint>>,
+    /// Whether peers have had the time to prove a later block, since this node's blocks resumed.
+    pub has_asked_about_lag: AtomicBool,
     went_back: Mutex<Option<WentBack>>,
     /// Keeps `went_back`, so that the node does not serve its branch again after a restart.
     file: PathBuf,
@@ -72,6 +76,8 @@ impl Diagnostics {
             logged_obstacle: Mutex::default(),
             lost_up_to: None,
             not_voting_since: Mutex::default(),
+            unchecked_trust: Mutex::default(),
+            has_asked_about_lag: AtomicBool::new(false),
             went_back: Mutex::new(WentBack::read(&file)),
             file,
             had_peer: AtomicBool::new(false),

@@ -7,9 +7,12 @@
 //! executed. Such a height between two known ones gets an empty record. Each record names the first
 //! height of its run of known or unknown ones, so that the gaps are found without a scan.
 
-use crate::runtime::{
-    lock,
-    monitoring::jobs::{Job, Jobs},
+use crate::{
+    earlier_logs,
+    runtime::{
+        lock,
+        monitoring::jobs::{Job, Jobs},
+    },
 };
 use ledger::{
     block::Header,
@@ -140,8 +143,8 @@ impl Writer {
                 return Ok(());
             }
             self.begin_at(height)?;
-        } else if next < height && self.blocks.first().is_none_or(|first| first >= next) {
-            // The node has none of the blocks that these records belong to.
+        } else if next < height && !self.has_blocks_below(next) {
+            // The records belong to none of the node's blocks.
             self.begin_at(height)?;
         } else if next < height {
             let unknown = codec::encode::<Record>(&(next, None));
@@ -154,6 +157,11 @@ impl Writer {
         let first = *self.known_from.get_or_insert(height);
         let record = codec::encode(&(first, Some(movements)));
         self.log.append(height, &hash, &record).map(drop)
+    }
+
+    fn has_blocks_below(&self, height: Height) -> bool {
+        self.blocks.first().is_some_and(|first| first < height)
+            || !earlier_logs::folders(self.blocks.dir()).is_empty()
     }
 
     fn begin_at(&mut self, height: Height) -> Result<(), StoreError> {

@@ -80,6 +80,15 @@ fn the_log_begins_anew_with_the_block_log() {
 }
 
 #[test]
+fn the_records_of_the_blocks_before_a_jump_stay() {
+    let mut folder = Folder::with_blocks(1..=3);
+    folder.run(1..=3, 0);
+    earlier_logs::mark(folder.blocks.reader().dir()).unwrap();
+    folder.blocks.reset_to(Height(100)).unwrap();
+    assert_eq!(folder.run(100..=101, 0), [(100, 101), (1, 3)]);
+}
+
+#[test]
 fn a_damaged_record_ends_what_is_known_until_its_block_is_executed_again() {
     let folder = Folder::with_blocks(1..=9);
     folder.run(1..=9, 0);

@@ -128,6 +128,13 @@ impl BranchCheck<'_> {
     }
 }
 
+/// Whether a block that a peer has only heard of may be on a branch that the chain has left.
+pub fn is_abandoned(header: &Header, chain: &ChainView, branches: &PeerBranches) -> bool {
+    let own = chain.head();
+    branches.is_before_load(header.time)
+        || own.is_some_and(|own| branch_of(header, &own.header) == Branch::Abandoned)
+}
+
 fn branch_of(theirs: &Header, own: &Header) -> Branch {
     if theirs.height <= own.height && theirs.time > own.time {
         Branch::Newer

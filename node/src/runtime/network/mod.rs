@@ -6,6 +6,7 @@ mod budget;
 mod envelopes;
 mod gossip;
 mod gossip_context;
+mod lag;
 mod parts;
 mod pictured;
 mod records;
@@ -42,6 +43,7 @@ pub async fn serve(
     let mut spreading = std::pin::pin!(services.approval_exchange().spread());
     let mut keeping = std::pin::pin!(services.picture_keeper().keep());
     let mut driving = std::pin::pin!(services.driver.run());
+    let mut lagging = std::pin::pin!(lag::watch(&services));
     let signer = services.signer.as_ref();
     let mut heartbeats = std::pin::pin!(services.certificate_exchange().send_heartbeats(signer));
     let mut certifying = std::pin::pin!(services.certificate_exchange().spread());
@@ -53,6 +55,7 @@ pub async fn serve(
             never = &mut listing => match never {},
             never = &mut heartbeats => match never {},
             never = &mut certifying => match never {},
+            never = &mut lagging => match never {},
             never = &mut driving => match never {},
             due = services.driver.due_statuses() => status_requests.send(&services, due),
             never = &mut keeping => match never {},

@@ -1,6 +1,6 @@
 //! Answers peers' requests.
 
-use super::request_limiter::RequestPermit;
+use super::{lag::HIGHEST_KNOWN, request_limiter::RequestPermit};
 use crate::{
     handle::{Backend, light_block_or_later},
     past::Past,
@@ -110,6 +110,12 @@ fn read(
             let as_stored = services.network.speaks(peer, p2p::JOINING_VERSION);
             let chunk = snapshots.chunk_for_peer(peer, ChunkId(id), base.map(ChunkId), as_stored);
             Response::Chunk(chunk.map(Into::into))
+        }
+        Request::Light {
+            height: HIGHEST_KNOWN,
+        } => {
+            let head = chain.certified_ahead();
+            Response::Light(head.map(|head| codec::encode(&head).into()))
         }
         Request::Light { height } => {
             let block = node.read(|view| light_block_or_later(view, height)).ok();

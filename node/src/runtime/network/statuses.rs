@@ -23,7 +23,7 @@ use std::{
 };
 use tokio::task::JoinHandle;
 
-const HEAD_BYTES_MAX: usize = 64 << 10;
+pub const HEAD_BYTES_MAX: usize = 64 << 10;
 /// In a larger set, a starting validator wants no reports of absences. While the network forms,
 /// they would be long and change each second.
 const FEW_VALIDATORS: usize = 16;
@@ -163,11 +163,11 @@ async fn ask_head(services: Arc<Services>, peer: Peer) {
     if let Some(evidence) = status.evidence.take() {
         store_evidence(&services, peer, evidence);
     }
-    if proven {
-        services.chain.record_certified(height);
+    if let Some(head) = head.filter(|_| proven) {
+        services.chain.record_certified(&head);
         // Blocks of a newer protocol may not even decode, but their headers do.
         let supported = services.upgrades.software.chain_protocol;
-        let needed = head.map_or(0, |head| head.header.protocol_version);
+        let needed = head.header.protocol_version;
         if needed > supported {
             services.alarms.raise(Alarm::NeedsUpgrade {
                 height,

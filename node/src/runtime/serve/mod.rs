@@ -18,7 +18,7 @@ use super::{
         testnet_faults::InjectedFaults,
     },
     storage::recovery::RecoveredNode,
-    sync::{self, trust::wait_for_false_block},
+    sync::{self, trusted_block::wait_for_false_block},
 };
 use crate::{
     api::{self, ApiConfig},
@@ -190,7 +190,7 @@ fn spawn_trust_check(
         let Some(checkpoint) = trust else {
             return std::future::pending().await;
         };
-        let error = wait_for_false_block(&services.chain, checkpoint).await;
+        let error = wait_for_false_block(&services, checkpoint).await;
         stop.send_replace(true);
         error
     })

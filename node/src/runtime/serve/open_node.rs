@@ -1,7 +1,7 @@
 //! A node whose folder is open, and the replica that it runs.
 
 use crate::{
-    config::{Config, NodeDir, SyncMode},
+    config::{Config, NodeDir},
     handle::Event,
     past::Past,
     replica::{self, Replica, Start, Timeouts, signature_cache::SignatureCache},
@@ -21,6 +21,7 @@ use crate::{
         replica_thread::{EffectHandler, ReplicaThread},
         services::{
             Services,
+            backfill_status::BackfillStatus,
             banned_peers::BannedPeers,
             directory::Directory,
             driver::NetworkDriver,
@@ -54,7 +55,6 @@ use crate::{
 };
 use ::snapshot::{manifest::LoadedSnapshot, store::Store};
 use ledger::{
-    genesis::Genesis,
     keys::SecretKey,
     store::{DirLock, disk::write_atomic},
     upgrade::ApprovalPool,
@@ -108,8 +108,7 @@ impl OpenNode {
         spaces: Option<Spaces>,
         faults: Option<InjectedFaults>,
     ) -> Result<(Self, FolderState, DirLock, FolderThreads), NodeError> {
-        let (dir, mut config, jobs) = (recovered.dir, recovered.config, recovered.jobs);
-        config.sync.backfill = backfills(&dir, &config, &recovered.genesis);
+        let (dir, config, jobs) = (recovered.dir, recovered.config, recovered.jobs);
         let id = Identity::new(&config, &recovered.key, recovered.genesis);
         let (folder, idle_ms) = (recovered.folder, config.timing.idle_block_interval_ms);
         let ((replica, requests), events) = (ReplicaHandle::new(), Sender::new(EVENTS_MAX));
@@ -132,8 +131,7 @@ impl OpenNode {
         let driver = NetworkDriver::new(network.clone(), replica.clone(), &chain, key, id.chain_id);
         let services = Arc::new(Services {
             spaces,
-            backfills: config.sync.backfill,
-            has_backfilled: AtomicBool::new(false),
+            backfill: BackfillStatus::of(&dir, &config, &id.genesis, &chain),
             replica,
             network: network.clone(),
             faults,
@@ -213,8 +211,7 @@ impl OpenNode {
 
         let pruning = self.start_pruning()?;
         let (end_backfill, backfill_ended) = watch::channel(false);
-        let backfill = self.config.sync.backfill;
-        let backfill = backfill
+        let backfill = (services.backfill.is_some())
             .then(|| {
                 let store = backfill::BackfillStore {
                     dir: self.dir.clone(),
@@ -389,13 +386,6 @@ fn open_diagnostics(dir: &NodeDir, folder: &FolderState) -> Diagnostics {
 fn open_absence(dir: &NodeDir, id: &Identity, chain: &ChainView, jobs: &Jobs) -> AbsenceWatch {
     let own = id.public_key.address();
     AbsenceWatch::open(dir.outages(), own, &chain.next_validators(), jobs)
-}
-
-/// Whether the node fetches the blocks before its first one.
-fn backfills(dir: &NodeDir, config: &Config, genesis: &Genesis) -> bool {
-    // Such a chain can only be joined by a snapshot, and this mode asks for every block.
-    let needs_all = genesis.continues.is_some() && config.sync.mode == SyncMode::Blocks;
-    config.sync.backfill || needs_all || dir.hole().exists()
 }
 
 /// A node can run without the past, so damage to it does not prevent the start.

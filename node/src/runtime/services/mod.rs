@@ -1,6 +1,7 @@
 //! [`Services`] holds the owners of a running node's state. Beside it lie the small owners that the
 //! replica's thread, the network and the syncs share.
 
+pub mod backfill_status;
 pub mod banned_peers;
 pub mod directory;
 pub mod driver;
@@ -40,7 +41,7 @@ use peer_branches::PeerBranches;
 use peer_heads::PeerHeads;
 use replica_handle::ReplicaHandle;
 use spaces::Spaces;
-use std::sync::{Arc, atomic::AtomicBool};
+use std::sync::Arc;
 use sync_status::SyncStatus;
 use tokio::sync::broadcast;
 
@@ -55,10 +56,8 @@ pub struct Services {
     pub id: Identity,
     /// `None` if this node follows the whole chain.
     pub spaces: Option<Spaces>,
-    /// Whether this node fetches the blocks from before its history.
-    pub backfills: bool,
-    /// Whether the backfill has reached the first block, or the limit of `[ledger]`.
-    pub has_backfilled: AtomicBool,
+    /// `None` unless this node fetches the blocks from before its history.
+    pub backfill: Option<backfill_status::BackfillStatus>,
     pub events: broadcast::Sender<Event>,
     pub replica: ReplicaHandle,
 

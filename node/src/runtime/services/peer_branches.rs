@@ -7,7 +7,7 @@ use crate::{
 use ledger::{
     hash::{BlockHash, ChainId},
     keys::PublicKey,
-    units::{Height, Power},
+    units::{Height, Power, TimestampMs},
     validators::ValidatorSet,
 };
 use p2p::Peer;
@@ -45,6 +45,10 @@ impl PeerBranches {
     pub fn repeated_up_to(&self, peer: Peer) -> Height {
         self.outside_of(peer)
             .map_or(Height::GENESIS, |load| load.height)
+    }
+
+    pub fn is_before_load(&self, time: TimestampMs) -> bool {
+        self.load.is_some_and(|load| time <= load.time)
     }
 
     /// The load, if there was one and the peer did not take part.

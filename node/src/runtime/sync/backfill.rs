@@ -1,5 +1,6 @@
-//! Fetches the blocks from before a node's history in the background. A node needs this if it started from a snapshot, or has lost its
-//! ledger.
+//! Fetches the blocks from before a node's history in the background. A node needs this if it
+//! started from a snapshot, has jumped to one, or has lost its ledger. Blocks that its
+//! [earlier logs](crate::earlier_logs) contain come from there.
 //!
 //! [`BackfillPlan`] chooses the blocks to fetch, and verifies each block by the hash in the one above it. This module sends the requests, and writes
 //! and indexes the blocks. A whole segment is added before the log's first block at once ([`ledger::store::prepend`]), and then to the
@@ -18,7 +19,7 @@ use crate::{
     runtime::{
         lock,
         monitoring::jobs::Job,
-        services::Services,
+        services::{Services, backfill_status::BackfillStatus},
         storage::{
             pruning::{Pruning, segment_limits},
             recovery::damage::Hole,
@@ -37,10 +38,7 @@ use node_sync::backfill::{
 };
 use p2p::{Fault, Peer, Response};
 use std::{
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicBool, Ordering},
-    },
+    sync::{Arc, Mutex, atomic::Ordering},
     thread::JoinHandle,
     time::{Duration, Instant},
 };
@@ -67,8 +65,11 @@ pub fn start(
     let tokio = Tokio::current();
     jobs.spawn("backfill", move || {
         background::lower_priority(NICENESS);
+        let Some(status) = &services.backfill else {
+            return;
+        };
         let backfill = Backfill {
-            has_backfilled: &services.has_backfilled,
+            status,
             context: services.backfill_context(),
             store,
             stopping,
@@ -80,7 +81,7 @@ pub fn start(
 }
 
 struct Backfill<'a> {
-    has_backfilled: &'a AtomicBool,
+    status: &'a BackfillStatus,
     context: BackfillContext<'a>,
     store: BackfillStore,
     stopping: watch::Receiver<bool>,
@@ -102,22 +103,24 @@ impl Backfill<'_> {
                 }
                 continue;
             }
+            let begun = Instant::now();
+            self.take_own_blocks(&mut plan);
             // Without a limit nothing is pruned, and a long merge need not delay this thread.
             let paused = (!self.store.limits.keeps_all()).then(|| lock(&pruning));
             if let Some(pruning) = &paused
                 && !pruning.has_room()?
             {
                 tracing::info!("this node has as many older blocks as its limit allows");
-                self.has_backfilled.store(true, Ordering::Relaxed);
-                return Hole::accept(&self.store.dir, self.context.chain.latest());
+                return self.finish();
             }
-            let begun = Instant::now();
             let peers = PeerBlocks::of_all(&self.context.heads.statuses());
             let step = plan.next(&peers);
             if step == BackfillStep::Write {
                 self.write(&mut plan)?;
             }
             drop(paused);
+            let is_waiting = step == BackfillStep::Wait;
+            self.status.is_waiting.store(is_waiting, Ordering::Relaxed);
             match step {
                 BackfillStep::Request(request) => self.ask(&mut plan, &request),
                 BackfillStep::Write => {}
@@ -127,16 +130,28 @@ impl Backfill<'_> {
                     }
                 }
                 BackfillStep::Done => {
-                    tracing::info!("this node has all blocks from the first one on");
-                    self.has_backfilled.store(true, Ordering::Relaxed);
-                    // Pruning may move the first block before the next check of the hole.
-                    return Hole::accept(&self.store.dir, self.context.chain.latest());
+                    tracing::info!("this node has all blocks from {} on", self.status.target);
+                    return self.finish();
                 }
             }
             if self.stops_within(pause_after(begun.elapsed())) {
                 return Ok(());
             }
         }
+    }
+
+    fn finish(&self) -> Result<(), StoreError> {
+        self.status.is_complete.store(true, Ordering::Relaxed);
+        // Pruning may move the first block before the next check of the hole.
+        Hole::accept(&self.store.dir, self.context.chain.latest())
+    }
+
+    /// Stops at a block that the earlier logs lack, or that is wrong there. Peers are asked for it.
+    fn take_own_blocks(&self, plan: &mut BackfillPlan) {
+        while let Some(height) = plan.wanted()
+            && let Some(block) = self.context.chain.earlier_logs.read(height)
+            && plan.record_answer(1, &[block]).is_ok()
+        {}
     }
 
     /// Creates a plan that begins below the log's lowest block, once that block exists and is indexed. `None` if the node stops before.
@@ -150,7 +165,7 @@ impl Backfill<'_> {
                     // The block was pruned meanwhile.
                     continue;
                 }
-                let base = self.context.id.genesis.base_height();
+                let base = self.status.target.previous().unwrap_or_default();
                 return Ok(lowest.map(|lowest| BackfillPlan::below(&lowest, base)));
             }
             if self.stops_within(POLL_INTERVAL) {

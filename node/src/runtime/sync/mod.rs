@@ -13,3 +13,4 @@ mod parts;
 pub mod spaces;
 pub mod start;
 pub mod trust;
+pub mod trusted_block;

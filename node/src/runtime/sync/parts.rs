@@ -40,7 +40,6 @@ pub struct FetchContext<'a> {
 
 /// For the download of older blocks.
 pub struct BackfillContext<'a> {
-    pub id: &'a Identity,
     pub chain: &'a ChainView,
     pub heads: &'a PeerHeads,
     pub driver: &'a Arc<NetworkDriver>,
@@ -99,7 +98,6 @@ impl Services {
 
     pub(super) fn backfill_context(&self) -> BackfillContext<'_> {
         BackfillContext {
-            id: &self.id,
             chain: &self.chain,
             heads: &self.heads,
             driver: &self.driver,

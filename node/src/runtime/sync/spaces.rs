@@ -78,6 +78,7 @@ pub async fn follow(
             Some(last) if checkpoint.is_none() => Some(Trust {
                 validators: last.validators().clone(),
                 height_min,
+                checkpoint: None,
             }),
             _ => {
                 trust::for_new_node(&services.trust_context(), sync.trust, stopping.clone()).await?

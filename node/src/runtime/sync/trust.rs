@@ -4,7 +4,7 @@ use super::{
     facts::{self, time_since},
     parts::TrustContext,
 };
-use crate::runtime::{NodeError, chain_view::ChainView, monitoring::jobs::Job, threads::clock};
+use crate::runtime::{NodeError, monitoring::jobs::Job, threads::clock};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use ledger::{
     light::{Checkpoint, LightBlock, TrustRoot},
@@ -16,11 +16,8 @@ use node_sync::trust::{
     TrustOutput, TrustSearch,
 };
 use p2p::{Network, Peer, Request, Response};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 use tokio::sync::watch;
-
-/// How often to look whether this node has reached the trusted block.
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// [`trust::has_expired`], by the system clock.
 pub fn has_expired(time: TimestampMs) -> bool {
@@ -139,28 +136,6 @@ pub async fn follow_peer(
             FollowStep::Ask => {}
             FollowStep::Proven(proven) => return Some(proven.block),
             FollowStep::Failed => return None,
-        }
-    }
-}
-
-/// Compares this node's own block with the trusted one, as soon as the node has it. Returns an error if they differ, and never otherwise.
-///
-/// A node that was offline for a long time, or that executes all blocks from the genesis on, could not notice otherwise that somebody has signed
-/// false blocks with old validator keys.
-pub async fn wait_for_false_block(chain: &ChainView, checkpoint: Checkpoint) -> NodeError {
-    let Checkpoint { height, hash } = checkpoint;
-    loop {
-        match chain.block(height) {
-            Ok(Some(block)) if block.block.header.hash() == hash => std::future::pending().await,
-            Ok(Some(block)) => {
-                return NodeError::FalseChain {
-                    height,
-                    found: block.block.header.hash(),
-                    trusted: hash,
-                };
-            }
-            // The block is still to come, or its log cannot be read, which is reported elsewhere.
-            Ok(None) | Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
         }
     }
 }

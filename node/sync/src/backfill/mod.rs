@@ -151,7 +151,7 @@ impl NextBlock {
 /// Plans the requests from the log's lowest block down to the first block.
 pub struct BackfillPlan {
     wanted: Option<NextBlock>,
-    /// The height before the first block of the chain.
+    /// The height before the lowest block to fetch.
     base: Height,
     /// Blocks that are not yet written, in ascending order. They end just below the log's lowest block.
     collected: VecDeque<BlockRecord>,
@@ -189,6 +189,17 @@ impl BackfillPlan {
         self.segment.blocks = limits.blocks;
     }
 
+    fn has_full_segment(&self) -> bool {
+        self.collected_bytes >= self.segment.bytes
+            || self.collected.len() as u64 >= self.segment.blocks
+    }
+
+    /// The block that is needed next, unless the collected ones must be written first.
+    pub fn wanted(&self) -> Option<Height> {
+        let wanted = self.wanted.as_ref().filter(|_| !self.has_full_segment())?;
+        Some(wanted.height)
+    }
+
     /// What to do next, given the blocks that peers have.
     pub fn next<P: Copy>(&mut self, peers: &[PeerBlocks<P>]) -> BackfillStep<P> {
         let Some(wanted) = self.wanted.as_ref().map(|wanted| wanted.height) else {
@@ -198,9 +209,7 @@ impl BackfillPlan {
                 BackfillStep::Write
             };
         };
-        if self.collected_bytes >= self.segment.bytes
-            || self.collected.len() as u64 >= self.segment.blocks
-        {
+        if self.has_full_segment() {
             return BackfillStep::Write;
         }
         let holders = peers

@@ -29,7 +29,7 @@ const JOIN_RETRY_AFTER: Duration = Duration::from_secs(1);
 /// The pause of a running node after a snapshot could not be fetched, or came too late.
 const RETRY_AFTER: Duration = Duration::from_secs(30);
 /// The next block counts as gone when all peers that claim it have withheld it for this time.
-/// An honest peer may fail a few requests, and a snapshot costs this node its older blocks.
+/// An honest peer may fail a few requests, and a snapshot leaves a gap in this node's history.
 const WITHHELD_MAX: Duration = Duration::from_secs(15);
 /// More configured peers are dialled in turn, and each dead host delays the others by this time.
 const DIALLED_AT_ONCE_MAX: usize = 16;
@@ -186,7 +186,7 @@ impl Planner {
             rules::snapshot_height_min(1, facts.height(), facts.newest_offer())
         {
             let are_blocks_gone = facts.is_next_block_gone();
-            let trust = TrustSearch::for_node_with_state(
+            let trust = TrustSearch::new(
                 self.settings.checkpoint,
                 height_min,
                 are_blocks_gone,
@@ -255,7 +255,7 @@ impl Planner {
         let lag_min = if are_blocks_gone { 1 } else { LAG_MIN };
         match rules::snapshot_height_min(lag_min, own, facts.newest_offer()) {
             Some(height_min) if are_blocks_gone || self.is_snapshot_faster(executed, facts) => {
-                let trust = TrustSearch::for_node_with_state(
+                let trust = TrustSearch::new(
                     self.settings.checkpoint,
                     height_min,
                     are_blocks_gone,

@@ -75,7 +75,7 @@ pub fn plan(mode: SyncMode, conditions: JoinConditions) -> Plan {
 /// How long a node with a state waits for all its configured peers to say what they have.
 const WAIT_FOR_PEERS: Duration = Duration::from_secs(5);
 
-/// Whether a node that has started knows enough to give up its blocks for a snapshot. The first
+/// Whether a node that has started knows enough to jump to a snapshot. The first
 /// peer that answers may be the only one without the old blocks.
 pub fn has_heard_peers(answered: usize, configured: usize, waited: Duration) -> bool {
     answered >= configured || waited >= WAIT_FOR_PEERS

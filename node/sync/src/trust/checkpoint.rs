@@ -3,7 +3,7 @@
 //! The header must have this hash, and it contains the hash of the validator set. No peer is
 //! penalized for sending another block, since the operator may have made a mistake.
 
-use super::{HeaderAnswer, Trust, TrustFailure, TrustInput, TrustOutput};
+use super::{HeaderAnswer, TrustFailure, TrustInput, TrustOutput};
 use crate::SyncFacts;
 use ledger::{
     hash::ChainId,
@@ -45,7 +45,7 @@ impl<P: Copy + Ord> CheckpointSearch<P> {
         facts: &SyncFacts<'_, P>,
         input: TrustInput<P>,
         outputs: &mut Vec<TrustOutput<P>>,
-    ) -> Option<Result<Trust, TrustFailure>> {
+    ) -> Option<Result<LightBlock, TrustFailure>> {
         let checkpoint = self.checkpoint;
         if let TrustInput::Header { peer, answer, .. } = input {
             self.has_answer = true;
@@ -76,13 +76,13 @@ impl<P: Copy + Ord> CheckpointSearch<P> {
         answer: HeaderAnswer,
         chain: &ChainId,
         outputs: &mut Vec<TrustOutput<P>>,
-    ) -> Option<Trust> {
+    ) -> Option<LightBlock> {
         let checkpoint = self.checkpoint;
         match answer {
             HeaderAnswer::Bytes(bytes) => match verify(checkpoint, chain, &bytes) {
-                Ok(trust) => {
+                Ok(block) => {
                     outputs.push(TrustOutput::CheckpointReceived { checkpoint, peer });
-                    return Some(trust);
+                    return Some(block);
                 }
                 // Each reason is reported once, however many peers cause it.
                 Err(why) if why == self.last_error => {}
@@ -104,17 +104,14 @@ impl<P: Copy + Ord> CheckpointSearch<P> {
     }
 }
 
-fn verify(checkpoint: Checkpoint, chain: &ChainId, bytes: &[u8]) -> Result<Trust, String> {
+fn verify(checkpoint: Checkpoint, chain: &ChainId, bytes: &[u8]) -> Result<LightBlock, String> {
     let block = LightBlock::decode(bytes).map_err(|e| e.to_string())?;
     if block.header.height > checkpoint.height {
         return Err("peers have pruned it: trust a newer block".into());
     }
-    let trusted = TrustedHeader::block(checkpoint, block).map_err(|e| e.to_string())?;
+    let trusted = TrustedHeader::block(checkpoint, block.clone()).map_err(|e| e.to_string())?;
     if trusted.chain() != *chain {
         return Err("it belongs to another chain than genesis.json".into());
     }
-    Ok(Trust {
-        validators: trusted.validators().clone(),
-        height_min: checkpoint.height,
-    })
+    Ok(block)
 }

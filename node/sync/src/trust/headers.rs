@@ -7,6 +7,7 @@ use super::{
 use crate::SyncFacts;
 use ledger::{
     light::{LightBlock, TrustRoot, TrustedHeader},
+    units::Height,
     validators::ValidatorSet,
 };
 use std::{collections::BTreeMap, time::Duration};
@@ -16,6 +17,8 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 pub struct HeaderSearch<P> {
     root: TrustRoot,
+    /// An earlier header can be proven, too, but its validators may have left.
+    above: Height,
     followers: BTreeMap<P, HeaderFollower>,
     /// The peers that withhold blocks. They are awaited only until another peer has a proof.
     withholding: Vec<P>,
@@ -24,30 +27,22 @@ pub struct HeaderSearch<P> {
 }
 
 impl<P: Copy + Ord> HeaderSearch<P> {
-    /// Begins at this node's last block, or at the genesis.
     pub fn start(
+        trusted: TrustedHeader,
         now: Duration,
         facts: &SyncFacts<'_, P>,
         outputs: &mut Vec<TrustOutput<P>>,
-    ) -> Option<Self> {
-        let trusted = match &facts.tip {
-            Some((_, head)) => {
-                let block = LightBlock::new(head.clone(), facts.validators().clone());
-                TrustedHeader::block(block.checkpoint(), block).ok()?
-            }
-            None => TrustedHeader::genesis(facts.genesis).ok()?,
-        };
+    ) -> Self {
+        let above = facts.height().max(trusted.height());
         let mut followers = BTreeMap::new();
         for (&peer, status) in &facts.peers {
-            if let Some(height) = status
-                .newest_snapshot()
-                .filter(|offered| *offered > facts.height())
-            {
+            if let Some(height) = status.newest_snapshot().filter(|offered| *offered > above) {
                 followers.insert(peer, HeaderFollower::towards(height));
                 outputs.push(TrustOutput::Ask { peer, height });
             }
         }
-        Some(Self {
+        Self {
+            above,
             root: TrustRoot::Header(trusted),
             withholding: followers
                 .keys()
@@ -57,7 +52,7 @@ impl<P: Copy + Ord> HeaderSearch<P> {
             followers,
             newest: None,
             deadline: now + TIMEOUT,
-        })
+        }
     }
 
     pub fn handle(&mut self, input: TrustInput<P>, outputs: &mut Vec<TrustOutput<P>>) {
@@ -81,7 +76,7 @@ impl<P: Copy + Ord> HeaderSearch<P> {
                 let height = follower.wanted();
                 return outputs.push(TrustOutput::Ask { peer, height });
             }
-            Some(FollowStep::Proven(proven)) => {
+            Some(FollowStep::Proven(proven)) if proven.block.header.height > self.above => {
                 // Only a newer header can change the result. Other peers may never answer.
                 let reached = proven.block.header.height;
                 self.followers.retain(|peer, other| {
@@ -90,7 +85,7 @@ impl<P: Copy + Ord> HeaderSearch<P> {
                 let both = self.newest.take().into_iter().chain([proven]);
                 self.newest = both.max_by_key(|proven| proven.block.header.height);
             }
-            Some(FollowStep::Failed) | None => {}
+            Some(FollowStep::Proven(_) | FollowStep::Failed) | None => {}
         }
         self.followers.remove(&peer);
     }

@@ -3,6 +3,9 @@
 //! Trust begins with the genesis, the node's own last block, or a *checkpoint* that the operator
 //! names. If the blocks from there on are gone, peers' headers lead to the present validators.
 //! Otherwise a node that cannot verify a snapshot executes the blocks.
+//!
+//! A checkpoint above the node's last block always comes first. So no node jumps over one that it
+//! has not checked, or accepts a snapshot below it.
 
 mod checkpoint;
 mod follower;
@@ -14,7 +17,7 @@ use crate::{SyncFacts, Time};
 use checkpoint::CheckpointSearch;
 use headers::HeaderSearch;
 use ledger::{
-    light::{Checkpoint, LightBlock, TRUSTING_PERIOD_MS},
+    light::{Checkpoint, LightBlock, TRUSTING_PERIOD_MS, TrustedHeader},
     units::{Height, TimestampMs},
     validators::ValidatorSet,
 };
@@ -28,6 +31,9 @@ pub const TICK_EVERY: Duration = Duration::from_millis(100);
 pub struct Trust {
     pub validators: ValidatorSet,
     pub height_min: Height,
+    /// The checkpoint's block, if the validators follow from it. A node keeps it with the snapshot,
+    /// as a record of the check.
+    pub checkpoint: Option<Box<LightBlock>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -105,16 +111,24 @@ pub const fn has_expired(time: TimestampMs, now: TimestampMs) -> bool {
 pub struct TrustSearch<P> {
     /// The result so far.
     trust: Trust,
-    has_checkpoint: bool,
+    /// Whether the node cannot fall back on blocks, and so must follow any change of validators.
+    needs_snapshot: bool,
     phase: SearchPhase<P>,
 }
 
 enum SearchPhase<P> {
     Checkpoint(CheckpointSearch<P>),
-    NeedsHeaders,
-    Headers(Box<HeaderSearch<P>>),
+    NeedsHeaders(HeadersFrom),
+    Headers(HeadersFrom, Box<HeaderSearch<P>>),
     Decided(Result<(), TrustFailure>),
     Finished,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum HeadersFrom {
+    /// The node's last block, or the genesis.
+    OwnBlock,
+    Checkpoint,
 }
 
 impl<P: Copy + Ord> TrustSearch<P> {
@@ -124,20 +138,13 @@ impl<P: Copy + Ord> TrustSearch<P> {
         facts: &SyncFacts<'_, P>,
     ) -> Self {
         let needs_snapshot = facts.genesis.continues.is_some() || facts.is_next_block_gone();
-        let phase = match checkpoint {
-            Some(checkpoint) => {
-                SearchPhase::Checkpoint(CheckpointSearch::new(checkpoint, now.elapsed))
-            }
-            None if needs_snapshot => SearchPhase::NeedsHeaders,
-            None => SearchPhase::Decided(Ok(())),
-        };
-        Self::new(facts.genesis_validators.clone(), Height(1), phase)
+        Self::new(checkpoint, Height(1), needs_snapshot, now, facts)
     }
 
-    pub(crate) fn for_node_with_state(
+    pub(crate) fn new(
         checkpoint: Option<Checkpoint>,
         height_min: Height,
-        are_blocks_gone: bool,
+        needs_snapshot: bool,
         now: Time,
         facts: &SyncFacts<'_, P>,
     ) -> Self {
@@ -146,26 +153,19 @@ impl<P: Copy + Ord> TrustSearch<P> {
             .tip
             .as_ref()
             .is_some_and(|(_, head)| has_expired(head.header.time, now.unix));
-        let phase = if is_expired {
-            match checkpoint.filter(|checkpoint| checkpoint.height > own) {
-                Some(newer) => SearchPhase::Checkpoint(CheckpointSearch::new(newer, now.elapsed)),
-                None => SearchPhase::Decided(Err(TrustFailure::Expired(own))),
-            }
-        } else if are_blocks_gone {
-            SearchPhase::NeedsHeaders
-        } else {
-            SearchPhase::Decided(Ok(()))
+        let phase = match checkpoint.filter(|checkpoint| checkpoint.height > own) {
+            Some(newer) => SearchPhase::Checkpoint(CheckpointSearch::new(newer, now.elapsed)),
+            None if is_expired => SearchPhase::Decided(Err(TrustFailure::Expired(own))),
+            None if needs_snapshot => SearchPhase::NeedsHeaders(HeadersFrom::OwnBlock),
+            None => SearchPhase::Decided(Ok(())),
         };
-        Self::new(facts.validators().clone(), height_min, phase)
-    }
-
-    const fn new(validators: ValidatorSet, height_min: Height, phase: SearchPhase<P>) -> Self {
         Self {
             trust: Trust {
-                validators,
+                validators: facts.validators().clone(),
                 height_min,
+                checkpoint: None,
             },
-            has_checkpoint: matches!(phase, SearchPhase::Checkpoint(_)),
+            needs_snapshot,
             phase,
         }
     }
@@ -180,27 +180,49 @@ impl<P: Copy + Ord> TrustSearch<P> {
         match &mut self.phase {
             SearchPhase::Checkpoint(search) => {
                 match search.handle(now.elapsed, facts, input, &mut outputs) {
-                    Some(Ok(trust)) => self.accept_checkpoint(trust, facts),
+                    Some(Ok(block)) => self.accept_checkpoint(block),
                     Some(Err(failure)) => self.phase = SearchPhase::Decided(Err(failure)),
                     None => {}
                 }
             }
-            SearchPhase::Headers(search) => search.handle(input, &mut outputs),
-            SearchPhase::NeedsHeaders | SearchPhase::Decided(_) | SearchPhase::Finished => {}
+            SearchPhase::Headers(_, search) => search.handle(input, &mut outputs),
+            SearchPhase::NeedsHeaders(_) | SearchPhase::Decided(_) | SearchPhase::Finished => {}
         }
         self.advance(now.elapsed, facts, &mut outputs);
         outputs
     }
 
-    fn accept_checkpoint(&mut self, trust: Trust, facts: &SyncFacts<'_, P>) {
+    fn accept_checkpoint(&mut self, block: LightBlock) {
         // Clients that trust the genesis need the headers that lead to other validators.
-        self.phase = if facts.tip.is_none() && trust.validators != *facts.genesis_validators {
-            SearchPhase::NeedsHeaders
+        self.phase = if block.validators == self.trust.validators {
+            self.after_checkpoint()
+        } else {
+            SearchPhase::NeedsHeaders(HeadersFrom::OwnBlock)
+        };
+        self.trust = Trust {
+            validators: block.validators.clone(),
+            height_min: self.trust.height_min.max(block.header.height),
+            checkpoint: Some(Box::new(block)),
+        };
+    }
+
+    const fn after_checkpoint(&self) -> SearchPhase<P> {
+        if self.needs_snapshot {
+            SearchPhase::NeedsHeaders(HeadersFrom::Checkpoint)
         } else {
             SearchPhase::Decided(Ok(()))
+        }
+    }
+
+    fn first_header(&self, from: HeadersFrom, facts: &SyncFacts<'_, P>) -> Option<TrustedHeader> {
+        let block = match (from, &facts.tip) {
+            (HeadersFrom::Checkpoint, _) => *self.trust.checkpoint.clone()?,
+            (HeadersFrom::OwnBlock, Some((_, head))) => {
+                LightBlock::new(head.clone(), facts.validators().clone())
+            }
+            (HeadersFrom::OwnBlock, None) => return TrustedHeader::genesis(facts.genesis).ok(),
         };
-        self.trust.validators = trust.validators;
-        self.trust.height_min = self.trust.height_min.max(trust.height_min);
+        TrustedHeader::block(block.checkpoint(), block).ok()
     }
 
     /// Passes through all phases that wait for nothing.
@@ -212,18 +234,24 @@ impl<P: Copy + Ord> TrustSearch<P> {
     ) {
         loop {
             self.phase = match std::mem::replace(&mut self.phase, SearchPhase::Finished) {
-                SearchPhase::NeedsHeaders => match HeaderSearch::start(now, facts, outputs) {
-                    Some(search) => SearchPhase::Headers(Box::new(search)),
+                SearchPhase::NeedsHeaders(from) => match self.first_header(from, facts) {
+                    Some(first) => {
+                        let search = HeaderSearch::start(first, now, facts, outputs);
+                        SearchPhase::Headers(from, Box::new(search))
+                    }
                     None => SearchPhase::Decided(Ok(())),
                 },
-                SearchPhase::Headers(search) if search.is_finished(now) => {
-                    // A checkpoint outranks headers that begin with the old keys of the genesis.
-                    if let Some(validators) = search.finish(facts, outputs)
-                        && !self.has_checkpoint
-                    {
-                        self.trust.validators = validators;
+                SearchPhase::Headers(from, search) if search.is_finished(now) => {
+                    let proven = search.finish(facts, outputs);
+                    // A checkpoint outranks headers that begin with older keys.
+                    if from == HeadersFrom::OwnBlock && self.trust.checkpoint.is_some() {
+                        self.after_checkpoint()
+                    } else {
+                        if let Some(validators) = proven {
+                            self.trust.validators = validators;
+                        }
+                        SearchPhase::Decided(Ok(()))
                     }
-                    SearchPhase::Decided(Ok(()))
                 }
                 SearchPhase::Decided(result) => {
                     outputs.push(TrustOutput::Done(result.map(|()| self.trust.clone())));

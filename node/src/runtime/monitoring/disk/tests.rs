@@ -27,6 +27,8 @@ fn each_file_counts_once_and_linked_folders_are_followed() {
     for (file, units) in [
         ("volume/1.log", 1),
         ("volume/ledger.set-aside-1/1.log", 2),
+        ("node/ledger.set-aside-2/1.log", 6),
+        ("node/ledger.set-aside-2/before-gap", 0),
         ("node/index.damaged-1/db", 4),
         ("node/snapshots/damaged/chunk", 8),
         ("node/snapshots/chunks/chunk", 3),
@@ -40,7 +42,7 @@ fn each_file_counts_once_and_linked_folders_are_followed() {
     let usage = DiskUsage::measure(&dir);
     let names = ["ledger", "set_aside", "snapshots", "other", "wal"];
     let units = names.map(|name| usage.bytes_of(&[name]) >> 16);
-    assert_eq!(units, [1, 14, 3, 5, 0]);
+    assert_eq!(units, [7, 14, 3, 5, 0]);
     assert_eq!(usage.volumes.len(), 1);
     assert_eq!(usage.volumes[0].folders, ["node", "ledger", "snapshots"]);
 }

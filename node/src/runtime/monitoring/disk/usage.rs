@@ -1,6 +1,9 @@
 //! Measures a node's folders and the volumes that they are on.
 
-use crate::config::{NodeDir, format_bytes};
+use crate::{
+    config::{NodeDir, format_bytes},
+    earlier_logs,
+};
 use ledger::store::volume::is_set_aside;
 use std::{
     fs, io,
@@ -75,8 +78,9 @@ impl DiskUsage {
         (bytes > 0).then(|| {
             format!(
                 "the node does not use the {} in `*.set-aside-*`, `*.damaged-*` and \
-                 `snapshots/damaged`",
-                format_bytes(bytes)
+                 `snapshots/damaged`, but it needs any such folder that contains a file `{}`",
+                format_bytes(bytes),
+                earlier_logs::MARK
             )
         })
     }
@@ -140,6 +144,11 @@ pub(super) fn measure_folders(dir: &NodeDir) -> Vec<FolderUsage> {
     };
     let mut folders = Vec::from(FOLDERS.map(|name| measure(name, &dir.path().join(name), &[])));
     folders.push(measure("other", dir.path(), &FOLDERS));
+    for earlier in earlier_logs::folders(&dir.ledger()) {
+        let bytes = bytes_in(&earlier, &[], &mut set_aside, DEPTH_MAX);
+        let ledger = folders.iter_mut().find(|folder| folder.name == "ledger");
+        ledger.into_iter().for_each(|ledger| ledger.bytes += bytes);
+    }
     folders.push(FolderUsage {
         name: SET_ASIDE,
         bytes: set_aside,
@@ -156,6 +165,7 @@ fn bytes_in(folder: &Path, skipped: &[&str], set_aside: &mut u64, depth_max: u32
         let name = name.to_string_lossy();
         let bytes = match entry.metadata() {
             _ if skipped.contains(&&*name) => 0,
+            _ if is_set_aside(&name) && earlier_logs::is_marked(&entry.path()) => 0,
             Ok(file) if !file.is_dir() => file.blocks().saturating_mul(512),
             Ok(_) if depth_max > 0 => bytes_in(&entry.path(), &[], set_aside, depth_max - 1),
             _ => 0,

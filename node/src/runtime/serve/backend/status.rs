@@ -6,7 +6,7 @@ use crate::{
     runtime::{health::Health, services::spaces::Spaces},
 };
 use ledger::{block::Header, state::State};
-use std::sync::{Arc, atomic::Ordering};
+use std::sync::Arc;
 
 impl NodeView for PinnedNode<'_> {
     fn backend(&self) -> &dyn Backend {
@@ -89,6 +89,7 @@ impl PinnedNode<'_> {
         let cut_off = peers == 0 && tip.next_validators.len() > 1;
         let ready = tip.has_committed()
             && sync.is_none()
+            && !services.may_lag_with_peers(tip)
             && !cut_off
             && stalled.is_none()
             && alarm.is_none()
@@ -104,11 +105,11 @@ impl PinnedNode<'_> {
             voting: services.replica.is_voting(),
             height: tip.height,
             earliest_block,
-            backfill: services.backfills.then(|| Backfill {
+            backfill: services.backfill.as_ref().map(|backfill| Backfill {
                 earliest: earliest_block,
                 target: earliest_block
-                    .filter(|_| services.has_backfilled.load(Ordering::Relaxed))
-                    .unwrap_or_else(|| services.id.genesis.base_height().next()),
+                    .filter(|_| backfill.is_complete())
+                    .unwrap_or(backfill.target),
             }),
             block_hash: head.map(Header::hash),
             block_time: head.map(|header| header.time),

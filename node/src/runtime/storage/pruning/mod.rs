@@ -4,6 +4,8 @@
 //! segments go, and then the movements and the partitions of the indexes. A crash after any step leaves only more
 //! than is needed, and the next round removes that.
 //!
+//! The [logs from before a jump](crate::earlier_logs) count towards the limits, and go first.
+//!
 //! A backfill changes the same end of the log and the indexes. So on a node with a limit, it locks
 //! [`Pruning`] for each write, as this thread does for each round.
 
@@ -94,10 +96,8 @@ impl Pruning {
     }
 
     fn run_round(&mut self, next_merge: &mut Instant, stop: &AtomicBool) {
-        if !self.limits.keeps_all() {
-            let pruned = self.prune(stop);
-            self.jobs.report(Job::Prune, pruned);
-        }
+        let pruned = self.prune(stop);
+        self.jobs.report(Job::Prune, pruned);
         if Instant::now() >= *next_merge {
             let merged = self.jobs.record(Job::MergeIndexes, self.merge(stop));
             let repaired = self
@@ -127,7 +127,13 @@ impl Pruning {
     }
 
     fn prune(&mut self, stop: &AtomicBool) -> Result<(), StoreError> {
-        let stored = self.stored()?;
+        let (earlier_logs, latest) = (&self.chain.earlier_logs, self.chain.latest());
+        let first = self.chain.first_block().unwrap_or_else(|| latest.next());
+        earlier_logs.remove_copied(first, latest)?;
+        if self.limits.keeps_all() {
+            return Ok(());
+        }
+        let mut stored = self.stored()?;
         let leased = self.snapshots.oldest_height();
         let fetched = self.chain.fetched_blocks.lowest(Instant::now());
         let needed = Needed {
@@ -142,8 +148,14 @@ impl Pruning {
         }
         // Completes a removal that has failed.
         self.log.remove_below(Height::GENESIS)?;
-        let segments = stored.removable(self.limits, needed).iter();
-        for segment in segments.take_while(|_| !stop.load(Ordering::Relaxed)) {
+        let earlier = earlier_logs.segments_below(first);
+        stored.prepend(&earlier);
+        let removable = stored.removable(self.limits, needed);
+        let (of_earlier, of_log) = removable.split_at(earlier.len().min(removable.len()));
+        if let Some(last) = of_earlier.last() {
+            earlier_logs.prune_up_to(last.first)?;
+        }
+        for segment in of_log.iter().take_while(|_| !stop.load(Ordering::Relaxed)) {
             let last = segment.end.previous().unwrap_or_default();
             self.chain.keep_headers(segment.first..=last)?;
             self.has_pruned = true;
@@ -151,7 +163,10 @@ impl Pruning {
             tracing::debug!(earliest = %segment.end, bytes = segment.bytes, "pruned old blocks");
         }
         let first = self.chain.first_block().unwrap_or_default();
-        self.movements.remove_below(first)?;
+        let oldest = earlier_logs
+            .first()
+            .map_or(first, |oldest| oldest.min(first));
+        self.movements.remove_below(oldest)?;
         self.chain
             .indexes()
             .try_for_each(|index| index.remove_below(first))

@@ -22,7 +22,8 @@ pub use rebuild::{FIRST_SNAPSHOT_MISSING, genesis_state};
 
 use super::journal::DiskJournal;
 use crate::{
-    config::{Config, NodeDir, Retention},
+    config::{Config, NodeDir},
+    earlier_logs,
     replica::{VotingStart, message::WalRecord},
     runtime::{
         NodeError,
@@ -130,8 +131,7 @@ fn recover_with(dir: NodeDir, fetched: Option<&Tree>) -> Result<RecoveredNode, N
         scratch: scratch::folder_of(&dir),
         fetched,
     };
-    let (log, movements, rebuilt, index) =
-        replay_log(&dir, index, sources, &genesis, config.ledger, &jobs)?;
+    let (log, movements, rebuilt, index) = replay_log(&dir, index, sources, &genesis, &jobs)?;
     let height = rebuilt.height();
     clear_reached_target(&snapshots, height)?;
     for what in snapshots.take_damage_reports() {
@@ -194,7 +194,6 @@ fn replay_log(
     index: IndexFolder,
     sources: StateSources<'_>,
     genesis: &Genesis,
-    retention: Retention,
     jobs: &Jobs,
 ) -> Result<(Log, MovementLog, Rebuilt, TransactionIndex), NodeError> {
     let attempt = |index: IndexFolder| {
@@ -203,10 +202,7 @@ fn replay_log(
             if log.last().is_some_and(|last| last < height) {
                 keep_headers_of(&log.reader(), dir, genesis, jobs)?;
             }
-            // Without a sync, a log that ends before the snapshot may have lost its end.
-            let prunes =
-                !retention.keeps_all() && sources.store.sync_target_height() >= Some(height);
-            Ok(continue_log_after(dir, log, height, prunes)?)
+            Ok(continue_log_after(dir, log, height)?)
         };
         let movements = MovementLog::open(&dir.movements(), log.reader(), jobs)?;
         let rebuilt = rebuild((&mut log, &movements), sources, genesis, &continue_after)?;
@@ -271,13 +267,9 @@ fn keep_headers_of(
     Ok(KeptHeaders::new(&dir.validators()).keep_changes(log, heights, &|hash| sets.get(hash))?)
 }
 
-/// Begins the log anew unless it continues from the state at `height`.
-fn continue_log_after(
-    dir: &NodeDir,
-    log: &mut Log,
-    height: Height,
-    prunes: bool,
-) -> Result<(), StoreError> {
+/// Begins the log anew unless it continues from the state at `height`. The old log stays one of the
+/// [`earlier_logs`].
+fn continue_log_after(dir: &NodeDir, log: &mut Log, height: Height) -> Result<(), StoreError> {
     let next = height.next();
     let first = log.first().or(log.next());
     let ends_before = log.next().is_some_and(|n| n < next);
@@ -287,18 +279,16 @@ fn continue_log_after(
         return Ok(());
     }
     let is_cut = damage::Hole::read(dir).is_some_and(|hole| Some(hole.damaged) > log.last());
+    if !is_cut && log.first().is_some() {
+        earlier_logs::mark(&dir.ledger())?;
+    }
     match log.reset_to(next)? {
         Some(aside) if is_cut => {
             disk::rename(&aside, &volume::aside_path(&dir.ledger(), "damaged")?)?;
         }
-        // Each absence of the node would otherwise leave up to its limit behind.
-        Some(aside) if ends_before && prunes => {
-            tracing::info!(%height, "pruned the blocks from before the snapshot");
-            disk::remove_dir(&aside)?;
-        }
         Some(aside) => tracing::warn!(
             folder = %aside.display(), %height,
-            "the block log does not continue from the state: it was set aside, and this node's history begins after the state"
+            "the block log does not continue from the state: it was set aside until the gap is filled"
         ),
         None => {}
     }

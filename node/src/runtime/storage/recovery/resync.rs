@@ -5,7 +5,7 @@
 //! only what has changed since is fetched.
 
 use super::keep_old_headers;
-use crate::{config::NodeDir, versions};
+use crate::{config::NodeDir, earlier_logs, versions};
 use ledger::store::{DirLock, StoreError, volume};
 use std::path::PathBuf;
 
@@ -28,5 +28,7 @@ pub fn set_blocks_aside(dir: &NodeDir) -> Result<Option<PathBuf>, StoreError> {
     let log = dir.ledger();
     keep_old_headers(dir);
     let aside = volume::is_used(&log).then(|| volume::set_aside(&log, "set-aside"));
+    // The blocks from before a jump are distrusted, too.
+    earlier_logs::unmark_all(&log)?;
     aside.transpose()
 }

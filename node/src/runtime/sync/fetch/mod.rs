@@ -60,10 +60,16 @@ pub async fn fetch(
     stopping: watch::Receiver<bool>,
 ) -> Result<Option<FetchedSnapshot>, NodeError> {
     let shared = Arc::clone(services);
+    let checkpoint = request.trust.checkpoint.clone();
     let run = move || SnapshotFetcher::new(shared.fetch_context(), request, stopping)?.run();
     let fetched = tasks::spawn_blocking(run).await;
     services.sync_status.set_progress(None);
-    fetched.map_err(|_| NodeError::Crashed("the thread that fetches snapshots"))?
+    let fetched =
+        fetched.map_err(|_| NodeError::Crashed("the thread that fetches snapshots"))??;
+    if let (Some(_), Some(checked)) = (&fetched, checkpoint) {
+        services.chain.kept_headers.keep(&checked)?;
+    }
+    Ok(fetched)
 }
 
 /// What follows an output of the joiner.

@@ -54,6 +54,12 @@ pub fn partition_bytes_max(limits: Retention, log_bytes: u64) -> u64 {
 }
 
 impl Stored {
+    /// Adds segments that are older than all others.
+    pub fn prepend(&mut self, older: &[FinishedSegment]) {
+        self.log_bytes += older.iter().map(|segment| segment.bytes).sum::<u64>();
+        self.segments.splice(..0, older.iter().copied());
+    }
+
     /// The oldest segments, as many as should go.
     pub fn removable(&self, limits: Retention, needed: Needed) -> &[FinishedSegment] {
         let stretch = |limit: Option<u64>| limit.map(|limit| limit.saturating_mul(HELD_FACTOR_MAX));
