@@ -192,9 +192,14 @@ simulate-undefended COUNT="2000" FAULT="two-orders":
 replay SEED:
     cargo run {{gate_simulator}} -- --replay --seed {{SEED}}
 
-# Check the licences, sources and advisories of all dependencies; needs cargo-deny and the internet.
+# Check the licences, sources and advisories of all dependencies; needs cargo-deny, osv-scanner and the internet.
 deny *CHECKS="":
     cargo deny check {{CHECKS}}
+    {{ if CHECKS =~ '^$|advisories|all' { quote(just_executable()) + " osv" } else { "" } }}
+
+# Look up the crates of all lock files in OSV, which has advisories that RustSec lacks. Fails if OSV does not answer.
+osv *ARGS:
+    osv-scanner scan source --config .ci/osv-scanner.toml $(git ls-files '*Cargo.lock' | sed 's/^/--lockfile=/') {{ARGS}}
 
 # Render the manual into target/book/html, and check its links; needs Python and npm.
 book:

@@ -25,4 +25,5 @@ jobs:
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: sudo apt-get update && sudo apt-get install --yes just
       - run: cargo install --locked cargo-deny@0.19.0
+      - run: GOBIN="$HOME/.cargo/bin" go install github.com/google/osv-scanner/v2/cmd/osv-scanner@v2.2.2
       - run: just deny
