@@ -10,6 +10,9 @@ from dataclasses import replace
 from bookkeeping import Books, address
 from harness.program import ROOT, fetch, request, text_of
 
+from tintype import Client, RefusedError
+from tintype.meaning import REFERENCES_SPACE
+
 
 def at_once(program, lines):
     with ThreadPoolExecutor(len(lines)) as pool:
@@ -53,6 +56,30 @@ class References(Books):
         program(f"query reference alice 'INV/7 ü' --height {first['height'] - 1}", 3)
         route = f"{program.url('testnet/node0')}/v1/accounts/{self.address_of('alice')}/references/"
         self.assertEqual((place(fetch(route + "INV%2F7%20%C3%BC")), request(route + "x")[0]), (place(first), 404))
+
+    def test_each_form_of_an_absence_says_that_it_does_not_cover_lists(self):
+        program, alice = self.program, self.address_of("alice")
+        rows = self.save("invoices.csv", [(address("supplier"), 8, "INV-8")], "to,amount,reference")
+        program(f"tx pay {rows} --label invoices --from alice")
+        program.write("absent.json", saved := program("query reference alice INV-8 --proof", 3))
+        record = f"{REFERENCES_SPACE} {alice}/INV-8"
+        program.write("record.json", of_record := program(f"query record {record} --proof", 3))
+        url = program.url("testnet/node0")
+        with self.assertRaises(RefusedError) as raised:
+            Client(url).reference(alice, "INV-8")
+        for answer in (
+            saved["error"]["message"],
+            of_record["error"]["message"],
+            program.execute("query reference alice INV-8").stderr.decode(),
+            text_of(program, "verify answer absent.json"),
+            program("verify answer absent.json")["about"],
+            program("verify answer record.json")["about"],
+            request(f"{url}/v1/accounts/{alice}/references/INV-8")[1],
+            raised.exception.message,
+        ):
+            self.assertIn("does not cover payment lists", answer)
+        (advice,) = re.findall("`tintype (.*?)`", saved["error"]["help"])
+        self.assertIn("INV-8", text_of(program, advice.replace("ACCOUNT", "alice")))
 
     def test_racing_senders_all_get_the_one_result(self):
         for amount in ("7", "all"):

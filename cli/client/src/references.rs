@@ -8,7 +8,8 @@ use ledger::{currency::Unit, hash::Address, reference, units::Height};
 /// latest one. Also returns whether that is proven.
 ///
 /// # Errors
-/// `not_found` if the reference is free. The details have `verified`, and the `height` of the state.
+/// `not_found` if the reference is unused, which [does not cover lists](Reference::ABSENCE_NOTE).
+/// The details have `verified`, and the `height` of the state.
 pub fn get_reference(
     checker: &ProofChecker<'_>,
     account: &Address,
@@ -26,11 +27,11 @@ pub fn get_reference(
             "not "
         };
         let message = format!(
-            "{} has applied no reference {text:?} up to height {height} ({not}proven)",
-            account.to_bech32()
+            "{} has applied no reference {text:?} up to height {height} ({not}proven); {}",
+            account.to_bech32(),
+            Reference::ABSENCE_NOTE
         );
-        Error { message, ..error }
-            .help("a transaction with it may still be pending; repeating that is safe. This says nothing about the rows of a list")
+        Error { message, ..error }.help(Reference::ABSENCE_HELP)
     })?;
     let found = Reference::of(record)
         .ok_or_else(|| checker.invalid_answer("its reference cannot be decoded"))?;

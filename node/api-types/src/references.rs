@@ -5,7 +5,7 @@ use ledger::{
     codec,
     currency::Unit,
     hash::{Hash, TxId},
-    reference::AppliedReference,
+    reference::{self, AppliedReference},
     units::{Amount, Height},
 };
 use serde::Serialize;
@@ -30,6 +30,16 @@ pub struct Reference {
 }
 
 impl Reference {
+    /// What each answer that a reference is unused must add, or it reads as "nothing was paid".
+    pub const ABSENCE_NOTE: &str = "this does not cover payment lists, which record a reference only with `tx pay --reference-column`";
+    /// The advice that goes with such an answer.
+    pub const ABSENCE_HELP: &str = "if a list may have paid it, look for the payment with `tintype query statement ACCOUNT` before you pay. A transaction with this reference may also still be pending; repeating that one is safe";
+
+    /// Whether the record with this name would store a reference.
+    pub fn is_stored_at(space: &str, key: &[u8]) -> bool {
+        space == reference::SPACE && key.contains(&b'/')
+    }
+
     /// `None` if the record is not that of a reference.
     pub fn of(record: Record) -> Option<Self> {
         let value = hex::decode(&record.record.value_hex).ok()?;

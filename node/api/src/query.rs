@@ -3,7 +3,7 @@
 use super::{
     error::{ApiError, ApiResult, Json},
     extract::{self, Call, StateQuery, shortened},
-    types::{self, StateProof},
+    types::{self, Reference, StateProof},
 };
 use crate::handle::{BlockName, NodeView, ReadError};
 use ledger::{
@@ -96,7 +96,13 @@ pub(super) fn existing<E: Entry>(
         return Ok((entry, state, state_proof));
     }
     let message = format!("there is no {} at height {}", what(), state_proof.height);
-    let error = ApiError::not_found(message, help);
+    let error = match E::key(name) {
+        Key::Record { space, key } if Reference::is_stored_at(&space, &key) => ApiError::not_found(
+            format!("{message}; {}", Reference::ABSENCE_NOTE),
+            Reference::ABSENCE_HELP,
+        ),
+        _ => ApiError::not_found(message, help),
+    };
     Err(if at.proof {
         error.with_absence(state_proof)
     } else {

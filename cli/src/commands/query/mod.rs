@@ -193,6 +193,8 @@ pub enum QueryCommand {
     /// Show an account's balance before and after a period, and each change of it
     Statement(statement::StatementArgs),
     /// Show the transaction that an account has applied under a reference, or prove that there is none
+    ///
+    /// This does not cover payment lists, which record a reference only with `tx pay --reference-column`.
     Reference {
         /// Name or address of the sender
         account: String,

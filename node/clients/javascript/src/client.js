@@ -207,7 +207,10 @@ export class Client {
     return this.#entry(pathOf(space, key), { kind: 'record', space, key_hex }, at);
   }
 
-  /** The transaction that an account has applied under a reference. The error is `not_found` if there is none. */
+  /**
+   * The transaction that an account has applied under a reference. The error is `not_found` if there is none.
+   * This does not cover payment lists, which record a reference only with `tx pay --reference-column`.
+   */
   async reference(/** @type {string} */ account, /** @type {string} */ text, /** @type {AtHeight} */ at = {}) {
     return this.#readState(at, (ask) => readReference(ask, account, text));
   }

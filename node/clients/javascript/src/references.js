@@ -17,6 +17,10 @@ import { pathOf } from './paths.js';
 /** @typedef {(read: (from: import('./entries.js').CheckedNode, height?: number) => Promise<any>) => Promise<any>} AskState */
 
 const BYTES_MAX = { reference: 128, memo: 256 };
+const ABSENCE_NOTE = 'this does not cover payment lists, which record a reference only with `tx pay --reference-column`';
+const ABSENCE_HELP =
+  'if a list may have paid it, look for the payment with `tintype query statement ACCOUNT` before you pay. ' +
+  'A transaction with this reference may also still be pending; repeating that one is safe';
 
 /** @type {(kind: 'reference' | 'memo', given: unknown) => string} */
 export function noteText(kind, given) {
@@ -58,9 +62,8 @@ export async function readReference(ask, account, text) {
   const key = asRequest(() => referenceKey(readIdentity('tt', account, 'the account'), noteText('reference', text)));
   const { value_hex, written_at, height, verified } = await readRecord(ask, key);
   if (value_hex !== undefined) return { ...decode(referenceValue, value_hex), height: written_at, verified };
-  const message = `${formatAddress(account)} has not applied this reference up to height ${height}`;
-  const help = 'a transaction with it may still be pending; it is safe to send another one with it';
-  throw new TintypeError('not_found', message, help, { height, verified });
+  const message = `${formatAddress(account)} has not applied this reference up to height ${height}; ${ABSENCE_NOTE}`;
+  throw new TintypeError('not_found', message, ABSENCE_HELP, { height, verified });
 }
 
 /** @type {(ask: AskState) => Promise<Unit | null>} */

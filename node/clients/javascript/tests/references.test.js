@@ -76,6 +76,7 @@ test('a repeat is free, and other operations are refused', async () => {
   for (const text of ['', ' a', 'a\n', 'ä'.repeat(65), 7, key.seed]) await assert.rejects(pay({ reference: text }), { code: 'malformed' });
   await assert.rejects(pay({ amount: 9000 }), { code: 'insufficient_balance' });
   await assert.rejects(client.reference(key.address, reference), ({ code, details }) => code === 'not_found' && details.verified);
+  await assert.rejects(client.reference(key.address, reference), { message: /does not cover payment lists/ });
   const [first, transfer] = [await pay(), { kind: 'transfer', to, amount: 5 }];
   assert.equal(first.repeated, false);
   const repeats = [pay(), sender.send([transfer, { kind: 'memo', text: memo }], { reference }), sender.send(transfer, { memo, reference })];

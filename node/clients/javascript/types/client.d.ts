@@ -151,7 +151,10 @@ export declare class Client {
      * @returns {Promise<SpaceRecord & Source>}
      */
     record(space: string, key: string | Uint8Array, at?: AtHeight): Promise<SpaceRecord & Source>;
-    /** The transaction that an account has applied under a reference. The error is `not_found` if there is none. */
+    /**
+     * The transaction that an account has applied under a reference. The error is `not_found` if there is none.
+     * This does not cover payment lists, which record a reference only with `tx pay --reference-column`.
+     */
     reference(/** @type {string} */ account: string, /** @type {string} */ text: string, /** @type {AtHeight} */ at?: AtHeight): Promise<import("./references.js").AppliedReference>;
     /** The unit in which people write the chain's amounts, or null. */
     unit(/** @type {AtHeight} */ at?: AtHeight): Promise<import("./references.js").Unit | null>;

@@ -118,7 +118,10 @@ class Client:
     def reference(
         self, account: str, text: str, *, height: int | None = None, min_height: int | None = None
     ) -> AppliedReference:
-        """The transaction that an account has applied under a reference. Raises `not_found` if there is none."""
+        """The transaction that an account has applied under a reference. Raises `not_found` if there is none.
+
+        This does not cover payment lists, which record a reference only with `tx pay --reference-column`.
+        """
         return read_reference(partial(self.record, height=height, min_height=min_height), account, text)
 
     def unit(self, *, height: int | None = None, min_height: int | None = None) -> Unit | None:

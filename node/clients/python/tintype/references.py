@@ -19,6 +19,11 @@ from .receipts import reading
 
 REFERENCE_BYTES_MAX = 128
 MEMO_BYTES_MAX = 256
+ABSENCE_NOTE = "this does not cover payment lists, which record a reference only with `tx pay --reference-column`"
+ABSENCE_HELP = (
+    "if a list may have paid it, look for the payment with `tintype query statement ACCOUNT` before you pay. "
+    "A transaction with this reference may also still be pending; repeating that one is safe"
+)
 
 RecordReader = Callable[[str, bytes], Record]
 
@@ -88,8 +93,7 @@ def read_reference(read: RecordReader, account: str, text: str) -> AppliedRefere
         if not is_absence(error):
             raise
         message = f"{format_address(account)} has not applied this reference up to height {error.details['height']}"
-        help = "a transaction with it may still be pending; it is safe to send another one with it"
-        raise RefusedError("not_found", message, help, error.details) from None
+        raise RefusedError("not_found", f"{message}; {ABSENCE_NOTE}", ABSENCE_HELP, error.details) from None
     with reading():
         value = decode(ReferenceValue, record.value)
     return AppliedReference(**vars(value), height=record.written_at, verified=record.verified)
