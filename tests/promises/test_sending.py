@@ -81,6 +81,20 @@ class OneValidator(WithFees):
         self.assert_has(self.ended(second.id), status="failed", code="stale_nonce", replaced_by=other["id"])
         self.assertEqual(self.received(), 971)
 
+    def test_a_failure_that_is_sent_again_is_told_as_past(self):
+        program, key = self.program, self.account("overdrawn", 500)
+        pay = f"tx transfer overdrawn {self.payee} 900"
+        program.write("overdraft.json", signed := program(f"{pay} --sign-only"))
+        height = program("tx send overdraft.json", 3)["height"]
+        program("tx transfer alice overdrawn 5000")
+        overdraft = Transaction.decode(bytes.fromhex(signed["transaction"]))
+        of_python = Sender(Client(self.url), key).resume(overdraft).exception(TIMEOUT_SECONDS)
+        for told in (program("tx send overdraft.json", 3)["error"], self.offer(overdraft)[0], vars(of_python)):
+            self.assertRegex(told["message"], rf"balance was \d+[^()]* \(at height {height}\)$")
+            self.assertEqual(told["help"].count("sign a new one with the account's next nonce"), 1)
+        program(pay)
+        self.assertEqual(self.received(), 900)
+
     def test_a_node_that_is_not_ready_leaves_a_payment_to_another(self):
         refused = []
 

@@ -6,7 +6,14 @@
 use super::Names;
 use ledger::currency::Unit;
 
-const BEFORE_AMOUNT: [&str; 4] = ["balance is ", "balance is below ", "sender has ", "needs "];
+const BEFORE_AMOUNT: [&str; 6] = [
+    "balance is ",
+    "balance was ",
+    "balance is below ",
+    "balance was below ",
+    "sender has ",
+    "needs ",
+];
 const AFTER_AMOUNT: [&str; 6] = [
     " to transfer",
     " as the deposit",

@@ -68,6 +68,34 @@ impl TransactionAnswer {
         self.status == TransactionStatusKind::Failed && self.height.is_none()
     }
 
+    /// Words a failure in a block for somebody who has sent the same bytes again, and could take
+    /// it for a new attempt. Leaves other answers as they are, and one that is worded so already.
+    ///
+    /// The words also fit a first failure, because clients resend one to learn its reason.
+    pub fn word_as_past(&mut self) {
+        let (TransactionStatusKind::Failed, Some(height)) = (self.status, self.height) else {
+            return;
+        };
+        let when = format!(" (at height {height})");
+        if self.message.ends_with(&when) {
+            return;
+        }
+        if self
+            .code
+            .as_ref()
+            .is_some_and(|code| code.starts_with("insufficient_"))
+        {
+            self.message = self.message.replace("balance is ", "balance was ");
+        }
+        self.message.push_str(&when);
+        let retry = "sending the same signed transaction only repeats this result, so to try again, \
+            sign a new one with the account's next nonce";
+        self.help = Some(match self.help.take() {
+            Some(help) => format!("{help}; {retry}"),
+            None => retry.into(),
+        });
+    }
+
     /// The answer without its `help`, for errors that have this text in a field of their own.
     #[must_use]
     pub fn without_help(&self) -> Self {

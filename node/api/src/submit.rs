@@ -274,7 +274,8 @@ async fn submit_all(
                     (StatusCode::OK, until(pending(id), last_valid))
                 }
                 Some(TransactionStatus::Committed(committed)) => {
-                    let found = sent_again(api, &sent, &committed);
+                    let mut found = sent_again(api, &sent, &committed);
+                    found.base.word_as_past();
                     (StatusCode::OK, found)
                 }
                 Some(

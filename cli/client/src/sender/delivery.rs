@@ -221,16 +221,18 @@ impl<'a> Delivery<'a> {
     }
 
     /// The answer to a repeated `POST` says less about a failure in a block than a lookup does.
-    fn explained(&self, verdict: Verdict) -> Verdict {
+    /// A node of an earlier release also words it as if it had just happened.
+    fn explained(&self, mut verdict: Verdict) -> Verdict {
         let has_failed = verdict.status == TransactionStatusKind::Failed && !verdict.is_rejected();
         let may_have_receipt = verdict.code == Some(crate::code_text(Reason::Program.code()));
-        if !has_failed || verdict.failed_operation.is_some() && !may_have_receipt {
-            return verdict;
+        if has_failed && (verdict.failed_operation.is_none() || may_have_receipt) {
+            let found = self.look_up(0).ok();
+            let is_same =
+                |found: &Verdict| (found.status, found.height) == (verdict.status, verdict.height);
+            verdict = found.filter(is_same).unwrap_or(verdict);
         }
-        let found = self.look_up(0).ok();
-        let is_same =
-            |found: &Verdict| (found.status, found.height) == (verdict.status, verdict.height);
-        found.filter(is_same).unwrap_or(verdict)
+        verdict.answer.word_as_past();
+        verdict
     }
 
     fn look_up(&self, seconds: u64) -> Result<Verdict> {

@@ -357,9 +357,9 @@ impl CheckedTransaction {
     fn verdict(&self, checker: &ProofChecker<'_>) -> String {
         match (self.answer.height, &self.node_message) {
             (None, _) => "no: the transaction is in no block, so there is nothing to prove".into(),
-            (_, Some(node_message)) => {
+            (Some(height), Some(node_message)) => {
                 format!(
-                    "{}; message from the node: {node_message}",
+                    "{}; the node's message at height {height} was: {node_message}",
                     verification_text(checker, self.verified)
                 )
             }
