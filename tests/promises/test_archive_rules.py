@@ -1,5 +1,6 @@
 """Every command that reads an archive holds it to the rules of docs/formats-snapshot.md."""
 
+import re
 import zlib
 
 from harness.scene import PAY, Backup, Network, Scene, ids
@@ -111,6 +112,25 @@ class Rules(Scene):
         }.items():
             with self.subTest(what):
                 self.assertEqual(self.exit_codes(data), [4, 4, 4])
+
+    def test_the_advice_for_a_damaged_archive_fits_the_command(self):
+        program, genesis = self.program, f"--genesis {self.net.genesis}"
+        whole = (program.folder / "archive").read_bytes()
+        self.copy("empty", "advised")
+        readers = ["snapshot import {} advised", f"snapshot verify {{}} {genesis}", f"picture check {{}} {genesis}"]
+        advice = set()
+        for data in (whole[:30], whole[: len(self.archive.head) + 200], whole + b"\0", whole[:-40]):
+            (program.folder / "cut").write_bytes(data)
+            for line in (*readers, "testnet --fork {} --dir fork --detach"):
+                advice.add(program(line.format("cut"), 4)["error"]["help"])
+        (export,) = re.findall("`tintype (.*?)`", " ".join(advice))
+        help = program(f"restore cut --dry-run {genesis}", 4)["error"]["help"]
+        self.rehearse(f"cut {re.findall('`tintype restore (.*?)`', help)[0]}")
+        self.net.start("a", "b")
+        program(f"{export} --dir a")
+        self.net.stop("a", "b")
+        for line in readers:
+            program(line.format("NEW_FILE"))
 
     def test_dropping_what_waited_names_the_blocks_that_had_decided_it(self):
         undone = self.rehearse("archive --in-flight drop")["undone"]

@@ -79,6 +79,8 @@ pub struct RecoveryOptions {
     pub drops_waiting: bool,
     /// Whether an archive without a picture is an error.
     pub needs_picture: bool,
+    /// Whether the user wants a new chain from `restore`, which can do without a picture.
+    pub is_for_restore: bool,
     pub trust: Option<trust::Trust>,
     /// Trusted if there is no `trust`, and it is of the sources' chain.
     pub local_genesis: Option<StoredGenesis>,

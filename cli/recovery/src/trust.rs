@@ -18,6 +18,9 @@ use snapshot::{
 };
 use std::{cell::RefCell, path::Path};
 
+const REPLACE_HELP: &str = "copy or download the snapshot again, or get it from another source: \
+    `tintype snapshot export latest NEW_FILE` exports one from a running node";
+
 #[derive(Clone, Debug)]
 pub enum Trust {
     Genesis(Box<StoredGenesis>),
@@ -147,8 +150,7 @@ pub fn archive_failure(what: &str, error: &ArchiveError) -> Error {
     match error {
         ArchiveError::Io(error) => io_error("cannot read", what.as_ref(), error),
         ArchiveError::Manifest(error) => manifest_failure(what, error),
-        ArchiveError::Picture => invalid_picture(what, error),
-        _ => invalid_snapshot(what, error),
+        _ => invalid_snapshot(what, error).help(REPLACE_HELP),
     }
 }
 
@@ -177,9 +179,7 @@ pub fn invalid_snapshot(what: &str, error: &dyn std::fmt::Display) -> Error {
 
 /// The failure for an invalid list of waiting transactions. The state beside it can still be valid.
 pub fn invalid_picture(what: &str, error: &dyn std::fmt::Display) -> Error {
-    invalid_snapshot(what, error).help(
-        "restore the state without the waiting transactions: `tintype restore --in-flight drop`",
-    )
+    invalid_snapshot(what, error).help(REPLACE_HELP)
 }
 
 #[cfg(test)]

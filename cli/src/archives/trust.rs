@@ -41,6 +41,7 @@ impl TrustArgs {
         Ok(RecoveryOptions {
             trust: self.given()?,
             local_genesis: read_genesis(&Testnet::at(&context.dir).genesis_file()).ok(),
+            is_for_restore: true,
             ..RecoveryOptions::default()
         })
     }

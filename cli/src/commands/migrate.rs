@@ -75,6 +75,7 @@ pub fn run(context: &Context, args: &MigrateArgs) -> Result {
         let options = RecoveryOptions {
             to_height: args.to_height.map(Height),
             is_own_data: true,
+            is_for_restore: false,
             ..args.trust.for_recovery(context)?
         };
         let mut recovery = recover(&sources, &options, workspace)?;

@@ -106,7 +106,7 @@ impl LoadedArchive {
 
 pub fn no_picture(name: &str) -> Error {
     not_found(format!("{name} has no picture of the waiting transactions"))
-        .help("export a snapshot that all nodes have taken (`tintype snapshot take`), or leave them out with `tintype restore --in-flight drop`")
+        .help("export a snapshot that all nodes have taken (`tintype snapshot take`)")
 }
 
 /// Runs `read`, which passes verified chunks to the function that it gets. They are written on other threads.

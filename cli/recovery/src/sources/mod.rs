@@ -260,15 +260,27 @@ impl Sources {
     fn add_archive(&mut self, mut archive: LoadedArchive, options: &RecoveryOptions) -> Result {
         let header = archive.manifest.header();
         let has_pictures = header.protocol_version != LEGACY && !is_first_restored(header);
+        let without_picture = |failure: Error| {
+            let can_drop = options.is_for_restore && options.to_height <= Some(header.height);
+            if !can_drop || failure.kind == ErrorKind::Failed {
+                return failure;
+            }
+            let help = format!(
+                "{}. Otherwise, `tintype restore --in-flight drop` starts a new chain from the \
+                 snapshot's state, without the waiting transactions and any later blocks",
+                failure.help
+            );
+            failure.help(help)
+        };
         match &archive.supplement {
             Err(failure)
                 if !options.drops_waiting
                     || options.to_height > Some(archive.manifest.height()) =>
             {
-                return Err(failure.clone());
+                return Err(without_picture(failure.clone()));
             }
             Ok(None) if options.needs_picture && has_pictures => {
-                return Err(no_picture(&archive.name));
+                return Err(without_picture(no_picture(&archive.name)));
             }
             Ok(Some(supplement)) if options.to_height.is_none() => {
                 self.pictured

@@ -54,6 +54,7 @@ pub(super) fn run(
 ) -> Result {
     let options = RecoveryOptions {
         needs_picture: true,
+        is_for_restore: false,
         ..trust.for_recovery(context)?
     };
     let named = NamedArchive::get(context, file, || trust.resolve(context))?;
