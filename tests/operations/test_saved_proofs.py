@@ -47,6 +47,8 @@ def edits(value: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[str, tuple[s
             before, after = value[:index], value[index + 1 :]
             yield "remove item", path, before + after
             yield "repeat item", path, [*before, inner, inner, *after]
+            if after:
+                yield "move item", path, [*before, *after, inner]
             yield from ((how, at, [*before, new, *after]) for how, at, new in edits(inner, path))
     else:
         yield "change", path, changed(value)
@@ -180,7 +182,10 @@ class Pruned(Auditor):
             is_same = (report["about"], report["proven"]) == (original["about"], original["proven"])
             # One proof shows the absence of all entries in a gap of the tree.
             is_absent_too = (how, path[0]) == ("change", "absent") and report["proven"]["absent"] == edited["absent"]
-            self.assertTrue(is_listed or (says_less and is_same) or is_absent_too, f"{how} {path}: {report}")
+            # The fields of the items that have moved are listed.
+            is_sorted = how == "move item" and any(name.startswith(f"{path[-1]}.") for name in report["not_proven"])
+            is_harmless = is_same and (is_listed or says_less or is_sorted)
+            self.assertTrue(is_harmless or is_absent_too, f"{how} {path}: {report}")
 
     def test_every_field_is_verified_or_listed(self) -> None:
         for kind in sorted(self.saved.keys() - {"without genesis"}):

@@ -235,6 +235,9 @@ class NextDay(Recorded):
                 unchecked = {"sent_transactions", *(["certificate"] if "--trust" in line else [])}
                 unlisted = (unchecked & program.read(line.split()[2]).keys()) - set(result["not_proven"])
                 result["not_proven"] += sorted(unlisted)
+                # Up to 0.1.6, the names were copied from the file.
+                for validator in result.get("proven", {}).get("validators", ()):
+                    validator["name"] = None
             self.assert_same(result, program(line), line)
         program.write("false.json", program.read("proof-account.json") | {"balance": 1})
         program("verify answer false.json", 4)

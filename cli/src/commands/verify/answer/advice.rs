@@ -1,11 +1,15 @@
-//! Tells a false answer from an incomplete one, and from one that needs another genesis.
+//! Tells a false answer from an incomplete one, a rewritten one, and one that needs another genesis.
 
+use super::document::quoted_fields;
 use crate::{
     failure::{Exit, Failure},
     nodes::saved_proof::header_in,
 };
 use ledger::{block::Header, genesis::Genesis, hash::ChainId};
 use serde_json::{Value, json};
+
+pub const ROUNDED_HELP: &str = "tools such as jq and JavaScript change large numbers when they save \
+    JSON. Verify the file as tintype wrote it, or save the proof again without such a tool";
 
 fn unverified(why: &str) -> Failure {
     let message = format!("cannot verify the answer in the file: {why}");
@@ -23,6 +27,9 @@ pub fn with_advice(
     genesis: Option<&Genesis>,
     path_chain: Option<ChainId>,
 ) -> Failure {
+    if failure.code == "bad_answer" {
+        return with_field(failure, document);
+    }
     if failure.exit != Exit::Disagreement {
         return failure;
     }
@@ -32,6 +39,9 @@ pub fn with_advice(
         if needed != genesis.chain_id() {
             return other_genesis(genesis, needed, header);
         }
+    }
+    if failure.help == ROUNDED_HELP {
+        return failure;
     }
     if failure.code != "unverified" {
         return failure.help("do not rely on this file");
@@ -44,6 +54,20 @@ pub fn with_advice(
     failure.help(format!(
         "the proof is incomplete, so the answer may be true or false; {advice}"
     ))
+}
+
+/// Names the field that cannot be read, or all that have its value.
+fn with_field(mut failure: Failure, document: &Value) -> Failure {
+    let fields = quoted_fields(document, &failure.message);
+    if !fields.is_empty() {
+        let names = Vec::from_iter(fields.keys().map(|name| format!("`{name:.128}`")));
+        failure.message = format!("{}, in the field {}", failure.message, names.join(" or "));
+    }
+    let mut numbers = fields.values().filter(|value| value.is_f64());
+    match numbers.any(|value| value.as_f64().is_some_and(|number| number.fract() == 0.0)) {
+        true => failure.help(ROUNDED_HELP),
+        false => failure,
+    }
 }
 
 fn other_genesis(genesis: &Genesis, needed: ChainId, header: &Header) -> Failure {

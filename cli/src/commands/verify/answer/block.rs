@@ -31,8 +31,12 @@ const DETAILS_NOT_PROVEN: &[&str] = &[
 impl SavedAnswer<'_> {
     pub(super) fn block(&self) -> Result<CheckedAnswer> {
         let block: Block = read(self.document)?;
-        self.checker
-            .verify_block(&block, &block.height.to_string())?;
+        if let Err(error) = self.checker.verify_block(&block, &block.height.to_string()) {
+            if error.code == "verification_failed" {
+                self.require(&implied_fields(&block))?;
+            }
+            return Err(error.into());
+        }
         let has_details = block.transactions_detail.is_some();
         let mut evidence = json!(block);
         evidence["complete"] = has_details.into();
@@ -52,9 +56,9 @@ impl SavedAnswer<'_> {
     }
 
     pub(super) fn transaction(&self) -> Result<CheckedAnswer> {
-        let document = self.evidence("block")?;
-        let checked_block = SavedAnswer { document, ..*self }.block()?;
-        let block: Block = read(document)?;
+        let part = self.part("block")?;
+        let checked_block = part.block()?;
+        let block: Block = read(part.document)?;
         let outcomes = block
             .outcomes
             .as_ref()
@@ -68,10 +72,8 @@ impl SavedAnswer<'_> {
         let (Some(id), Some(&outcome), Some(signed)) =
             (listed, outcomes.get(index), content.signed())
         else {
-            return Err(self
-                .checker
-                .invalid_answer("it does not match its block")
-                .into());
+            self.require(&signed_fields(&content))?;
+            return Err(self.invalid("it does not match its block"));
         };
         let mut evidence = json!({
             "block": checked_block.verified_fields(), "transaction": content.transaction,
@@ -138,10 +140,27 @@ impl SavedAnswer<'_> {
                 Some(page_id),
             ))
         };
-        find().ok_or_else(|| {
-            self.checker
-                .invalid_answer("its receipt is not in its block")
-                .into()
-        })
+        find().ok_or_else(|| self.invalid("its receipt is not in its block"))
     }
+}
+
+/// What a block's header and signed transactions say of its other fields. None of it is verified:
+/// it only serves to name the field at fault.
+fn implied_fields(block: &Block) -> Value {
+    let header = &block.header;
+    let details = block
+        .transactions_detail
+        .as_ref()
+        .map(|details| Vec::from_iter(details.iter().map(|detail| signed_fields(&detail.content))));
+    json!({
+        "height": header.height, "parent": header.parent, "time": header.time,
+        "round": header.round, "proposer": header.proposer, "state_root": header.state_root,
+        "transactions_detail": details,
+    })
+}
+
+/// Like [`implied_fields`], for the signed bytes of a transaction.
+fn signed_fields(content: &TransactionContent) -> Value {
+    let signed = content.signed();
+    signed.map_or(json!({}), |signed| json!(TransactionContent::from(&signed)))
 }

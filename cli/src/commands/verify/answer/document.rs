@@ -3,7 +3,7 @@
 use crate::failure::{Failure, Result};
 use serde::{
     Deserialize, Deserializer,
-    de::{self, DeserializeOwned, MapAccess, SeqAccess, Visitor},
+    de::{self, DeserializeOwned, MapAccess, SeqAccess, Unexpected, Visitor},
 };
 use serde_json::Value;
 use std::{
@@ -13,6 +13,8 @@ use std::{
 
 /// The most unproven fields that a report names. No release writes more than a few dozen.
 const UNPROVEN_FIELDS_MAX: usize = 1000;
+/// The most fields that an error names. A transaction repeats its amount in a few.
+const QUOTED_FIELDS_MAX: usize = 5;
 
 pub fn parse(text: &str) -> Result<Value> {
     serde_json::from_str::<UniqueFields>(text).map_err(unreadable)?;
@@ -34,14 +36,62 @@ pub fn read<T: DeserializeOwned>(document: &Value) -> Result<T> {
 
 pub fn unreadable(why: impl fmt::Display) -> Failure {
     Failure::failed("bad_answer", format!("cannot read the answer: {why}")).help(
-        "save the output of `tintype query ... --json --proof`, or of `tintype picture prove ... --json`",
+        "save the output of `tintype query ... --json --proof`, or of `tintype picture prove ... --json`, and do not change it",
     )
+}
+
+/// The fields with the value that an error of [`read`] quotes, by paths such as `operations.amount`.
+///
+/// Serde cannot name the field itself, because it loses the path within a flattened struct.
+pub fn quoted_fields<'a>(document: &'a Value, error: &str) -> BTreeMap<String, &'a Value> {
+    let mut found = BTreeMap::new();
+    find_quoted(document, error, &mut Vec::new(), &mut found);
+    found
+}
+
+fn find_quoted<'a>(
+    value: &'a Value,
+    error: &str,
+    path: &mut Vec<&'a str>,
+    found: &mut BTreeMap<String, &'a Value>,
+) {
+    let unexpected = match value {
+        _ if found.len() == QUOTED_FIELDS_MAX => return,
+        Value::Object(fields) => {
+            for (name, inner) in fields {
+                path.push(name);
+                find_quoted(inner, error, path, found);
+                path.pop();
+            }
+            return;
+        }
+        Value::Array(items) => {
+            for item in items {
+                find_quoted(item, error, path, found);
+            }
+            return;
+        }
+        // Too many valid fields have these values.
+        Value::Null | Value::Bool(_) => return,
+        Value::String(text) => Unexpected::Str(text),
+        Value::Number(number) => match (number.as_u64(), number.as_i64()) {
+            (Some(unsigned), _) => Unexpected::Unsigned(unsigned),
+            (_, Some(signed)) => Unexpected::Signed(signed),
+            _ => Unexpected::Float(number.as_f64().unwrap_or_default()),
+        },
+    };
+    let would_be = <serde_json::Error as de::Error>::invalid_type(unexpected, &"").to_string();
+    if error.contains(would_be.trim_start_matches("invalid type")) {
+        found.insert(path.join("."), value);
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mismatch {
     /// Nothing was verified about the field.
     Unknown,
+    /// The field has the verified number only as a floating-point number would store it.
+    Rounded,
     /// The field has another value than the verified one.
     Differs,
 }
@@ -73,6 +123,11 @@ fn compare<'a>(
             return pairs.try_for_each(|(one, other)| compare(one, Some(other), path, found));
         }
         _ if saved == verified.unwrap_or(&Value::Null) => return Ok(()),
+        (Value::Number(saved), Some(Value::Number(verified)))
+            if saved.as_f64() == verified.as_f64() =>
+        {
+            Mismatch::Rounded
+        }
         (_, Some(_)) => Mismatch::Differs,
         (_, None) => Mismatch::Unknown,
     };

@@ -1,7 +1,8 @@
 //! `tintype verify answer`: verifies a saved answer offline, with the genesis or a trusted block.
 //!
-//! The check for each kind of answer returns the fields that it has verified. Whatever else the file
-//! contains is reported as not proven, so a field that no check knows cannot pass as verified.
+//! The check for each kind of answer returns the fields that it has verified. An entry's fields are
+//! decoded from its proof, and never copied from the file. Whatever else the file contains is
+//! reported as not proven, so a field that no check knows cannot pass as verified.
 
 mod advice;
 mod block;
@@ -9,16 +10,16 @@ mod document;
 mod state;
 
 use crate::{
-    failure::Result,
+    failure::{Failure, Result},
     names::Names,
     nodes::{context::Context, saved_proof::SAVED_PROOF_BYTES_MAX},
     output::table::{fields, grouped},
     testnet::Testnet,
     text::operation::describe,
 };
-use advice::{incomplete, with_advice};
+use advice::{ROUNDED_HELP, incomplete, with_advice};
 use clap::Args;
-use client::{ProofChecker, TrustPath, api};
+use client::{ProofChecker, TrustPath};
 use document::{Mismatch, mismatches, read, unreadable};
 use ledger::{
     block::Header,
@@ -32,7 +33,7 @@ use node::config::read_genesis_as_client;
 use recovery::input;
 use serde::Serialize;
 use serde_json::{Value, json};
-use std::path::PathBuf;
+use std::{cmp::Reverse, path::PathBuf};
 
 const OLD_KEYS_ASSUMPTION: &str = "no keys with a third of the voting power, at any height since the \
     genesis, have signed a false chain, even after they were retired. To do without this assumption, \
@@ -60,6 +61,8 @@ pub struct AnswerArgs {
 #[derive(Clone, Copy)]
 struct SavedAnswer<'a> {
     document: &'a Value,
+    /// The field of the file that contains `document`, unless that is the whole file.
+    field: Option<&'static str>,
     checker: &'a ProofChecker<'a>,
     /// A trusted block needs no certificate.
     checks_certificates: bool,
@@ -109,7 +112,8 @@ pub fn run(context: &Context, args: &AnswerArgs) -> Result {
         (ProofChecker::offline(genesis.clone()), Some(genesis))
     };
     let document = document::parse(&input::text(&args.file, SAVED_PROOF_BYTES_MAX)?)?;
-    let path: Option<TrustPath> = read(&document["trust_path"])?;
+    let path: Option<TrustPath> = read(&document["trust_path"])
+        .map_err(|failure| with_advice(failure, &document, None, None))?;
     let path_chain = path.as_ref().map(|path| path.chain_id);
     let path = path.filter(|_| path_chain == genesis.as_ref().map(Genesis::chain_id));
     if let Some(path) = &path {
@@ -118,6 +122,7 @@ pub fn run(context: &Context, args: &AnswerArgs) -> Result {
     let names = Names::of(&context.dir);
     let saved = SavedAnswer {
         document: &document,
+        field: None,
         checker: &checker,
         checks_certificates: genesis.is_some(),
         names: &names,
@@ -182,9 +187,9 @@ impl SavedAnswer<'_> {
         } else if has("owner") {
             self.space()
         } else if has("validators") {
-            self.entry::<api::Validators>(&(), "the validators".into())
+            self.validators()
         } else if has("parameters") {
-            self.entry::<api::ChainParameters>(&(), "the parameters".into())
+            self.parameters()
         } else if has("operations_hash") {
             self.reference()
         } else if has("absent") {
@@ -206,16 +211,38 @@ impl SavedAnswer<'_> {
         value.ok_or_else(|| incomplete(name))
     }
 
-    /// Fails if the file contradicts one of the fields in `proven`.
+    /// An answer within this one, on which it rests.
+    fn part(&self, name: &'static str) -> Result<SavedAnswer<'_>> {
+        Ok(SavedAnswer {
+            document: self.evidence(name)?,
+            field: Some(name),
+            ..*self
+        })
+    }
+
+    fn invalid(&self, why: &str) -> Failure {
+        self.checker.invalid_answer(why).into()
+    }
+
+    /// Fails if the file contradicts one of the fields in `proven`, and names that field.
     fn require(&self, proven: &Value) -> Result {
-        let mut all = mismatches(self.document, proven)?.into_iter();
-        match all.find(|(_, mismatch)| *mismatch == Mismatch::Differs) {
-            Some((path, _)) => {
-                let why = format!("its field `{path}` does not match its proof");
-                Err(self.checker.invalid_answer(&why).into())
-            }
-            None => Ok(()),
-        }
+        let all = mismatches(self.document, proven)?;
+        let worst = all.into_iter().min_by_key(|(_, one)| Reverse(*one));
+        let Some((path, mismatch)) = worst.filter(|(_, one)| *one != Mismatch::Unknown) else {
+            return Ok(());
+        };
+        let path = self
+            .field
+            .map(|field| format!("{field}."))
+            .unwrap_or_default()
+            + &path;
+        let why = format!("its field `{path}` does not match its proof");
+        Err(match mismatch {
+            Mismatch::Rounded => self
+                .invalid(&format!("{why}: the number was rounded or rewritten"))
+                .help(ROUNDED_HELP),
+            _ => self.invalid(&why),
+        })
     }
 }
 

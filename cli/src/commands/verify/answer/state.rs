@@ -11,52 +11,92 @@ use ledger::{
     reference,
     state::entries::{self, Entry},
 };
-use serde::{Serialize, de::DeserializeOwned};
+use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
 impl SavedAnswer<'_> {
     pub(super) fn account(&self) -> Result<CheckedAnswer> {
         let address = read::<api::Account>(self.document)?.account.address;
-        self.entry::<api::Account>(&address, format!("account {address}"))
+        self.entry::<api::Account>(&address, format!("account {address}"), |account| {
+            json!({
+                "address": address, "balance": account.balance, "nonce": account.nonce,
+                "entries": account.entries, "deposit": account.deposit,
+            })
+        })
     }
 
     pub(super) fn space(&self) -> Result<CheckedAnswer> {
         let name = read::<api::Space>(self.document)?.space;
-        self.entry::<api::Space>(&name, format!("space {name:?}"))
+        self.entry::<api::Space>(&name, format!("space {name:?}"), |space| {
+            json!({
+                "space": name, "owner": space.owner, "writers": space.writers,
+                "changes": space.changes, "deposit": space.deposit,
+            })
+        })
     }
 
     pub(super) fn record(&self) -> Result<CheckedAnswer> {
         let api::Record { space, record, .. } = read(self.document)?;
-        let key = hex::decode(&record.key_hex).map_err(unreadable)?;
-        let about = format!("record {:?} in space {space:?}", record.key);
-        self.entry::<api::Record>(&(space, key), about)
+        let name = (space, hex::decode(&record.key_hex).map_err(unreadable)?);
+        let about = format!("record {:?} in space {:?}", record.key, name.0);
+        self.entry::<api::Record>(&name, about, |record| {
+            let mut proven = json!(api::SpaceRecord::new(&name.1, record.clone()));
+            proven["space"] = json!(name.0);
+            proven
+        })
     }
 
-    pub(super) fn entry<A: Answer + Serialize + DeserializeOwned>(
+    pub(super) fn validators(&self) -> Result<CheckedAnswer> {
+        let mut checked = self.entry::<api::Validators>(&(), "the validators".into(), |sets| {
+            let validators = Vec::from_iter(sets.current.iter());
+            json!({"validators": validators, "total_power": sets.current.total()})
+        })?;
+        // Released programs read this field, but the proof does not cover it.
+        for validator in checked.proven["validators"]
+            .as_array_mut()
+            .into_iter()
+            .flatten()
+        {
+            validator["name"] = Value::Null;
+        }
+        Ok(checked)
+    }
+
+    pub(super) fn parameters(&self) -> Result<CheckedAnswer> {
+        let about = "the parameters".into();
+        self.entry::<api::ChainParameters>(&(), about, |entry| json!({"parameters": entry}))
+    }
+
+    /// `fields` describes the entry in the proof, with the names that the answer uses.
+    fn entry<A: Answer + DeserializeOwned>(
         &self,
         name: &<A::Entry as Entry>::Name,
         about: String,
+        fields: impl FnOnce(&A::Entry) -> Value,
     ) -> Result<CheckedAnswer> {
         let answer: A = read(self.document)?;
-        self.checker.verify_answer(&answer, name)?;
-        let (mut proven, proof) = (json!(answer), json!(answer.state_proof()));
-        if let Some(fields) = proven.as_object_mut() {
-            fields.retain(|name, _| proof.get(name).is_none() && !A::NOT_PROVEN.contains(&&**name));
+        let state = answer.state_proof();
+        let found = self
+            .checker
+            .verify_proof(state, |state, proof| state.entry::<A::Entry>(name, proof))?;
+        let entry = found.as_ref().and_then(|found| found.value().as_ref());
+        let entry = entry.ok_or_else(|| self.invalid("its proof shows no such entry"))?;
+        let proven = fields(entry);
+        if !answer.matches(name, entry) {
+            self.require(&proven)?;
+            return Err(self.invalid("it does not match its proof"));
         }
         Ok(CheckedAnswer {
             not_proven: A::NOT_PROVEN,
-            ..self.in_state(answer.state_proof(), about, proven)
+            ..self.in_state(state, about, proven)
         })
     }
 
     pub(super) fn reference(&self) -> Result<CheckedAnswer> {
-        let document = self.evidence("record")?;
-        let record = SavedAnswer { document, ..*self }.record()?;
-        let other = || {
-            self.checker
-                .invalid_answer("its record is not that of a reference")
-        };
-        let found = api::Reference::of(read(document)?);
+        let part = self.part("record")?;
+        let record = part.record()?;
+        let other = || self.invalid("its record is not that of a reference");
+        let found = api::Reference::of(read(part.document)?);
         let found = found
             .filter(|found| found.record.space == reference::SPACE)
             .ok_or_else(other)?;
@@ -82,20 +122,24 @@ impl SavedAnswer<'_> {
         let (entry, state): (AbsentEntry, _) =
             (read(&self.document["absent"])?, read(self.document)?);
         let checker = self.checker;
-        let what = match entry.clone() {
+        let about = match entry.clone() {
             AbsentEntry::Account { address } => {
                 checker.verify_absent::<entries::Account>(&state, &address)?;
-                format!("account {address}")
+                format!("account {address}, which does not exist")
             }
             AbsentEntry::Space { space } => {
                 checker.verify_absent::<entries::Space>(&state, &space)?;
-                format!("space {space:?}")
+                format!("space {space:?}, which does not exist")
             }
             AbsentEntry::Record { space, key_hex } => {
                 let name = (space, hex::decode(&key_hex).map_err(unreadable)?);
                 checker.verify_absent::<entries::Record>(&state, &name)?;
                 let key = key_text(&String::from_utf8_lossy(&name.1), &key_hex);
-                format!("record {key:?} in space {:?}", name.0)
+                let about = format!("record {key:?} in space {:?}, which does not exist", name.0);
+                match api::Reference::is_stored_at(&name.0, &name.1) {
+                    true => format!("{about}; {}", api::Reference::ABSENCE_NOTE),
+                    false => about,
+                }
             }
             AbsentEntry::Reference {
                 account,
@@ -106,10 +150,12 @@ impl SavedAnswer<'_> {
                     reference::record_key(&account, &text).into(),
                 );
                 checker.verify_absent::<entries::Record>(&state, &name)?;
-                format!("reference {text:?} of account {account}")
+                format!(
+                    "reference {text:?} of account {account}, which is not recorded up to this height; {}",
+                    api::Reference::ABSENCE_NOTE
+                )
             }
         };
-        let about = format!("{what}, which does not exist");
         Ok(self.in_state(&state, about, json!({"absent": entry})))
     }
 
