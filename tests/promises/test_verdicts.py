@@ -6,6 +6,7 @@ from harness.program import eventually, text_of
 from harness.scene import Network, Scene, hurry
 
 VALIDATORS = ("a", "b", "c", "d")
+INTERVAL = 20
 API_NODES = tuple(f"api{number}" for number in range(6))
 
 
@@ -14,7 +15,7 @@ class BehindRelays(Scene):
 
     def start_nodes(self):
         program, first = self.program, self.program.reserve_ports()
-        net = Network(program, dict.fromkeys(VALIDATORS, 1), snapshot_interval=10)
+        net = Network(program, dict.fromkeys(VALIDATORS, 1), snapshot_interval=INTERVAL)
         self.addCleanup(lambda: net.kill(*net.running))
         ports = {node: first + 2 * index for index, node in enumerate(("hub", "edge", *API_NODES))}
         for node, port in ports.items():
@@ -29,26 +30,26 @@ class BehindRelays(Scene):
         net.start(*ports, *VALIDATORS)
         return net
 
-    def attested(self, node):
-        return [one["height"] for one in self.net.get(node, "attestations")["attestations"]]
-
     def test_each_node_gets_each_attestation_and_a_missing_one_makes_a_validator_unknown(self):
-        program, self.net = self.program, self.start_nodes()
-        net, everybody = self.net, (*VALIDATORS, *API_NODES, "edge")
+        program, net = self.program, self.start_nodes()
+        everybody = (*VALIDATORS, *API_NODES, "edge")
         eventually("the hub has all its peers", lambda: program.status("hub")["peers"] == 10)
-        connected_at = net.height("hub")
         for node in everybody:
-            eventually(
-                f"{node} has a new attestation of each validator",
-                lambda node=node: sum(height > connected_at for height in self.attested(node)) == 4,
-            )
+            program.reach(node, 10)
+        snapshot = (net.height("hub") // INTERVAL + 1) * INTERVAL
+
+        def attested(node):
+            return [one["height"] for one in net.get(node, f"attestations?height={snapshot}")["attestations"]]
+
+        for node in everybody:
+            eventually(f"{node} has each attestation", lambda node=node: attested(node) == [snapshot] * 4)
         (program.folder / "desk").mkdir()
         program.write("desk/genesis.json", program.read(net.genesis))
         program(f"remote add edge {program.url('edge')} --dir desk")
         eventually("all validators agree", lambda: program.run("verify roots --strict --dir desk")[0] == 0)
 
         net.kill("d")
-        program.reach("edge", net.height("hub") + 30)
+        program.reach("edge", net.height("hub") + 2 * INTERVAL + 5)
         self.assertIsNone(program.status("edge")["absent_validators"], "no report must help")
         for command in ("verify roots", "status"):
             [dead] = (one for one in program(f"{command} --dir desk")["others"] if one["name"] == "d")
