@@ -299,11 +299,14 @@ test('without cryptography, the page works and says that nothing is verified', a
 });
 
 test('agreement needs a valid certificate, and a valid attestation from a hidden validator', async (t) => {
-  await newestPicture(true);
+  const snapshot = await newestPicture(true);
   const page = await open(t, null, { isAlone: true });
   let isForged = true;
+  /** @type {any[] | undefined} */
+  let heldBack;
   await alterAnswers(page, (answer, { pathname }) => {
     if (pathname === '/v1/network') answer.nodes = [];
+    if (answer.attestations) answer.attestations = heldBack ?? answer.attestations;
     if (isForged) answer.certificate?.signatures.splice(1);
     const attestation = answer.attestations?.find(({ validator }) => validator === JSON.parse(testnet.genesis).validators[3].public_key);
     if (attestation) attestation.root = 'ab'.repeat(32);
@@ -312,6 +315,8 @@ test('agreement needs a valid certificate, and a valid attestation from a hidden
   await shows(page, 'node0unknown · no valid certificate', '.agreement');
   isForged = false;
   await shows(page, /✓ verified here.*node3unknown · no answer or attestation.*node2agrees at \d+ · its attestation/, '.agreement');
+  heldBack = (await client.get(`/v1/attestations?height=${snapshot - 1}`)).attestations;
+  await shows(page, 'node2unknown · it has not attested the last snapshot', '.agreement');
 });
 
 test('a diverged node has a red cell that leads to the wrong entry, until it is restarted', async (t) => {
