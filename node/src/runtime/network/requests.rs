@@ -119,6 +119,7 @@ fn read(
         }
         Request::Light { height } => {
             let block = node.read(|view| light_block_or_later(view, height)).ok();
+            let block = block.or_else(|| services.sync_status.relayed_first_block(height));
             Response::Light(block.map(|block| codec::encode(&block).into()))
         }
         Request::Certificates(all) => {

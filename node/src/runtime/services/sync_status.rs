@@ -4,6 +4,7 @@ use crate::{
     handle::{Event, Origin, SyncProgress},
     runtime::lock,
 };
+use ledger::{light::LightBlock, units::Height};
 use std::{
     sync::Mutex,
     time::{Duration, Instant},
@@ -19,6 +20,8 @@ pub struct SyncStatus {
     fetched: Mutex<Option<(Instant, SyncProgress)>>,
     /// What the node started from, once that is decided.
     origin: Mutex<Option<Origin>>,
+    /// The first block of a restored chain, with the signatures that this node passes on.
+    relayed_first_block: Mutex<Option<LightBlock>>,
     events: broadcast::Sender<Event>,
 }
 
@@ -28,6 +31,7 @@ impl SyncStatus {
             syncing: Mutex::default(),
             fetched: Mutex::default(),
             origin: Mutex::default(),
+            relayed_first_block: Mutex::default(),
             events,
         }
     }
@@ -57,6 +61,15 @@ impl SyncStatus {
         if let Some(syncing) = &*syncing {
             let _ = self.events.send(Event::Sync(syncing.progress_at(now)));
         }
+    }
+
+    pub fn relayed_first_block(&self, height: Height) -> Option<LightBlock> {
+        let block = lock(&self.relayed_first_block).clone();
+        block.filter(|block| block.header.height == height)
+    }
+
+    pub fn set_relayed_first_block(&self, block: Option<LightBlock>) {
+        *lock(&self.relayed_first_block) = block;
     }
 
     pub fn origin(&self) -> Option<Origin> {
@@ -114,7 +127,6 @@ fn pace(bytes: u64, left: u64, elapsed: Duration) -> (u64, Option<u64>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ledger::units::Height;
 
     fn progress(height: u64, bytes_done: u64) -> SyncProgress {
         SyncProgress {

@@ -3,8 +3,10 @@
 //! The chain id fixes this block, so there is nothing to decide. `tintype restore` has signed it
 //! with this node's key, or its signer does so here. Nodes ask each other for the block, and collect signatures until they have a
 //! quorum. Then the restored state becomes an ordinary snapshot.
+//!
+//! A node without that state, such as a sentry, passes the signatures on ([`relay`]).
 
-use super::parts::FirstBlockContext;
+use super::{parts::FirstBlockContext, trust::light_block};
 use crate::{
     past::{Past, first_state},
     replica::remote::{RemoteSigner, Signable},
@@ -16,10 +18,10 @@ use ledger::{
     certificate::{CommitSignature, SignedContent},
     light::LightBlock,
     store::disk::remove_file,
-    units::Power,
+    units::{Height, Power},
 };
-use p2p::{Request, Response};
-use std::{path::Path, sync::Arc, time::Duration};
+use p2p::PeerInfo;
+use std::{collections::VecDeque, path::Path, sync::Arc, time::Duration};
 use tokio::time::{sleep, timeout};
 
 const ASK_EVERY: Duration = Duration::from_millis(200);
@@ -44,17 +46,8 @@ pub async fn certify(
             past.set_first_block(&first)
                 .map_err(NodeError::os(FAILED))?;
         }
-        let ask = |peer| {
-            timeout(
-                ANSWER_TIMEOUT,
-                context.network.request(peer, Request::Light { height }),
-            )
-        };
-        for answer in join_all(context.network.peers().iter().map(|info| ask(info.peer))).await {
-            if let Ok(Ok(Response::Light(Some(bytes)))) = answer
-                && let Ok(theirs) = LightBlock::decode(&bytes.0)
-                && add_signatures(&mut first, &theirs)
-            {
+        for theirs in blocks_of_peers(context, height).await {
+            if add_signatures(&mut first, &theirs) {
                 // Peers read them from here, so they also reach validators that are not connected.
                 past.set_first_block(&first)
                     .map_err(NodeError::os(FAILED))?;
@@ -79,6 +72,65 @@ pub async fn certify(
     remove_file(state_file)?;
     tracing::info!(%height, "a quorum has signed the first block of the restored chain");
     Ok(true)
+}
+
+/// Collects the validators' signatures and shows them to peers, until the chain has begun.
+pub async fn relay(context: &FirstBlockContext<'_>) {
+    let height = context.id.genesis.base_height().next();
+    let mut candidates = VecDeque::new();
+    while context.chain.highest_certified() < height {
+        for theirs in blocks_of_peers(context, height).await {
+            if theirs.header.chain == context.id.chain_id
+                && theirs.validators == *context.chain.genesis_validators()
+            {
+                add_candidate(&mut candidates, &theirs);
+            }
+        }
+        // This node cannot tell which block is the right one, so it shows them in turn.
+        candidates.rotate_left(candidates.len().min(1));
+        let shown = candidates.front().cloned();
+        context.sync_status.set_relayed_first_block(shown);
+        sleep(ASK_EVERY).await;
+    }
+}
+
+/// A faulty validator can sign other blocks. Only its first signature counts, so there are no more
+/// candidates than validators.
+fn add_candidate(candidates: &mut VecDeque<LightBlock>, theirs: &LightBlock) {
+    let subject = |block: &LightBlock| (block.certificate.block, block.certificate.round);
+    let mut new = theirs.clone();
+    new.certificate.signatures.retain(|signed| {
+        let mut known = candidates
+            .iter()
+            .flat_map(|one| &one.certificate.signatures);
+        known.all(|known| known.validator != signed.validator)
+    });
+    if let Some(known) = candidates
+        .iter_mut()
+        .find(|one| subject(one) == subject(&new))
+    {
+        add_signatures(known, &new);
+        return;
+    }
+    let mut candidate = new.clone();
+    candidate.certificate.signatures.clear();
+    let (header, certificate) = (&new.header, &new.certificate);
+    if (certificate.height, certificate.block) == (header.height, header.hash())
+        && add_signatures(&mut candidate, &new)
+    {
+        candidates.push_back(candidate);
+    }
+}
+
+/// The unverified blocks of this height that peers have.
+async fn blocks_of_peers(context: &FirstBlockContext<'_>, height: Height) -> Vec<LightBlock> {
+    let network = context.network;
+    let ask = |info: &PeerInfo| timeout(ANSWER_TIMEOUT, light_block(network, info.peer, height));
+    let answers = join_all(network.peers().iter().map(ask)).await;
+    let blocks = answers.into_iter().filter_map(|answer| answer.ok()?);
+    blocks
+        .filter(|block| block.header.height == height)
+        .collect()
 }
 
 /// The block with the signature of this node's signer, if it has one and the block lacks that.

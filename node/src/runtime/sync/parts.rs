@@ -55,6 +55,7 @@ pub struct FirstBlockContext<'a> {
     pub network: &'a Network,
     pub signer: Option<&'a Arc<SignerLink>>,
     pub snapshots: &'a SnapshotService,
+    pub sync_status: &'a SyncStatus,
 }
 
 impl Services {
@@ -66,6 +67,7 @@ impl Services {
             network: &self.network,
             signer: self.signer.as_ref(),
             snapshots: &self.snapshots,
+            sync_status: &self.sync_status,
         }
     }
 

@@ -1,7 +1,10 @@
 //! Decides what the replica starts from. The genesis state is created only if there is no other. With millions of records that takes
 //! seconds, and would need as much memory again as a fetched state.
 
-use super::catch_up::{self, SyncEnd};
+use super::{
+    catch_up::{self, SyncEnd},
+    first_block,
+};
 use crate::{
     config::{Config, SyncMode},
     handle::Origin,
@@ -18,7 +21,7 @@ use crate::{
 };
 use ledger::{block::CertifiedHeader, units::Height};
 use node_sync::planner::Stage;
-use std::sync::Arc;
+use std::{pin::pin, sync::Arc};
 use tokio::sync::watch;
 
 pub enum Decision {
@@ -78,7 +81,7 @@ pub async fn choose_start(
             SyncEnd::Stopped => Decision::Stop,
         });
     }
-    match catch_up::run(services, config, Stage::Joining, stopping.clone()).await? {
+    match join(services, config, stopping.clone()).await? {
         SyncEnd::Stopped => return Ok(Decision::Stop),
         SyncEnd::RestartToVote => return Ok(Decision::StartOver),
         SyncEnd::ExecuteBlocks(why) => {
@@ -103,6 +106,20 @@ pub async fn choose_start(
     let state =
         made.map_err(|_| NodeError::Crashed("the task that creates the genesis state"))??;
     Ok(start_from(state, None, voting, wal))
+}
+
+/// On a restored chain, the first snapshot may need signatures that only this node can pass on.
+async fn join(
+    services: &Arc<Services>,
+    config: &Config,
+    stopping: watch::Receiver<bool>,
+) -> Result<SyncEnd, NodeError> {
+    let mut joining = pin!(catch_up::run(services, config, Stage::Joining, stopping));
+    let context = services.first_block_context();
+    tokio::select! {
+        end = &mut joining => end,
+        () = first_block::relay(&context), if services.id.genesis.continues.is_some() => joining.await,
+    }
 }
 
 fn log_start_from_genesis(why: &str, config: &Config) {
