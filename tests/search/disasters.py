@@ -12,7 +12,8 @@ from typing import Any
 from certified import records_of
 from harness.faults import full_disk
 from harness.scene import flip_bits
-from nodes import Network, Node, succeed
+from layouts import create_sentries
+from nodes import Layout, Network, Node, succeed
 from operating import forget_accepted, heal_all
 from promises import Promise, expect
 from remedies import Operator
@@ -23,8 +24,7 @@ from world import LAST_VALID, World, step
 
 def carry_on(world: World) -> None:
     """Users go on during a fault."""
-    if world.running():
-        send_a_burst(world, takes_snapshot=world.random.random() < 0.3)
+    send_a_burst(world, takes_snapshot=world.random.random() < 0.3)
     for _ in range(world.random.choice((1, 4))):
         world.tick() if world.has_quorum() else time.sleep(0.5)
 
@@ -64,10 +64,13 @@ def restore_as_advised(world: World, commands: dict[Node, str]) -> Any:
         reports[folder] = report = succeed(program, *words, *ports, promise=Promise.REMEDY)
     expect(len({one["chain_id"] for one in reports.values()}) == 1, Promise.REMEDY, "the chain ids differ")
     if old.is_testnet:
-        net = Network.of_testnet(program, folder)
+        net = Network.of_testnet(program, folder, old.layout)
     else:
         nodes = [Node(folder, False, tokens=node.tokens) for folder, node in zip(reports, commands, strict=True)]
-        net = Network(program, world.new_folder("members"), nodes)
+        if old.layout is Layout.SENTRIES:
+            sentries = [old.neighbours(node)[0] for node in commands]
+            nodes += create_sentries(world, nodes, [(sentry.port, sentry.secret) for sentry in sentries])
+        net = Network(program, world.new_folder("members"), nodes, old.layout)
     last, undone = report["continues"]["height"], report.get("undone") or {"blocks": 0}
     take_over(world, net, last, last + undone["blocks"])
     check_past(world, Source([], LAST_VALID, last, last), report)

@@ -3,6 +3,7 @@
 from copy import copy
 from dataclasses import replace
 
+from layouts import complete_layout
 from nodes import command, succeed
 from operating import dismiss
 from promises import Promise, expect
@@ -65,6 +66,7 @@ def load(world: World) -> None:
         net.nodes += outside
         for node in outside:
             dismiss(world, node)
+    complete_layout(world)
 
 
 @step(1, lambda world: world.is_calm())
@@ -80,6 +82,9 @@ def fork(world: World) -> None:
     genesis = world.program.read(f"{folder.name}/genesis.json")
     answer = succeed(world.program, "query", "accounts", "--dir", folder)
     carried = succeed(world.program, "query", "block", genesis["continues"]["height"] + 1, "--dir", folder)
+    for words in (["verify", "roots"], ["status"]):
+        code, _ = command(world.program, *words, "--node", node.url, "--dir", folder)
+        expect(code, Promise.VERDICT, f"`{' '.join(words)}` passes for a node of another chain than its genesis")
     succeed(world.program, "testnet", "down", "--dir", folder)
     world.chain.advance()
     if not carried["transactions"]:

@@ -1,4 +1,4 @@
-"""Steps in which a further validator votes for a while: with a signer, behind sentries, or with the last release."""
+"""Steps in which a further validator votes for a while: with a signer, or with the last release."""
 
 import shutil
 import subprocess
@@ -10,7 +10,7 @@ from pathlib import Path
 
 from harness.faults import Device, cut_off
 from harness.program import stop
-from nodes import Node, addresses, succeed, wait
+from nodes import Layout, Node, addresses, succeed, wait
 from operating import heal_all, outside_node
 from promises import Promise, expect
 from remedies import Operator
@@ -47,13 +47,14 @@ class Signer:
 
 
 @contextmanager
-def as_validator(world: World, key_file: Path, nodes: list[Node], *options: str) -> Iterator[None]:
+def as_validator(world: World, key_file: Path, nodes: list[Node]) -> Iterator[None]:
     """The nodes have been started, and are ended afterwards."""
     key = SecretKey.load(key_file)
     for node in nodes if world.chain.state.access.is_private else ():
         admit(world, node)
     wait(Promise.LIVE, "the guests follow the chain", lambda: all(node.ready_height() for node in nodes))
-    govern(world, "validator", "add", key.public_key_bech32, *options)
+    # The command cannot see that a node behind a relay runs.
+    govern(world, "validator", "add", key.public_key_bech32, *["--force"] * (world.net.layout is not Layout.MESH))
     yield
     heal_all(world)
     if not world.has_quorum():
@@ -90,8 +91,7 @@ def fail_signer(world: World) -> None:
             operator.guests.remove(active)
         causes = {"away": signer.device.away(), "refusing": signer.device.refusing()}
         with causes.get(fault) or cut_off(world.program.env, [active.folder] * (fault == "cut off")):
-            if world.running():
-                send_a_burst(world, takes_snapshot=True)
+            send_a_burst(world, takes_snapshot=True)
             time.sleep(random.choice((1, 5)))
         wait(Promise.REMEDY, "one of its nodes votes", lambda: operator.follow_remedies() or any(map(is_active, nodes)))
         expect(fault in ("killed", "lost") or signer.process.poll() is None, Promise.REMEDY, "the signer has ended")
@@ -103,44 +103,13 @@ def is_active(node: Node) -> bool:
     return bool((node.get("status") or {}).get("voting"))
 
 
-@step(0.6, has_room)
-def vote_behind_sentries(world: World) -> None:
-    """A validator reaches only its two sentries, and one of them fails. Mostly, the chain needs its votes."""
-    random, net, folder = world.random, world.net, world.new_folder("hidden")
-    sentries = [outside_node(world, world.new_folder("sentry")) for _ in range(2)]
-    options = addresses(world.program.reserve_ports(), [sentry.port for sentry in sentries])
-    succeed(world.program, "init", "--no-discovery", "--genesis", net.genesis_file, *options, "--dir", folder)
-    hidden, fault = Node(folder, False), random.choice(("killed", "paused", "cut off"))
-    world.note(f"{hidden.name} joins behind two sentries, and then one is {fault}")
-    guests = [*sentries, hidden]
-    for node in guests:
-        net.start(node)
-    # The command cannot see that a node behind sentries runs.
-    with as_validator(world, folder / "key", guests, "--force"):
-        wait(Promise.LIVE, f"{hidden.name} votes", lambda: is_active(hidden))
-        if world.has_quorum() and len(world.running()) > 2 and random.random() < 0.7:
-            net.pause(random.choice(world.running()))
-        failed = random.choice(sentries)
-        if fault == "killed":
-            net.end(failed, "kill")
-        elif fault == "paused":
-            net.pause(failed)
-        with cut_off(world.program.env, [failed.folder] * (fault == "cut off")):
-            send_a_burst(world, takes_snapshot=True)
-            heal_all(world)
-            height = world.chain.height
-            wait(Promise.LIVE, f"{hidden.name} keeps up", lambda: hidden.ready_height() >= height)
-        peers = hidden.get("status")["peers"]
-        expect(peers <= len(sentries), Promise.CLOSED, f"{hidden.name} has {peers} peers")
-
-
 @step(0.8, lambda world: world.old and has_room(world) and world.chain.state.protocol <= LAST_RELEASE_PROTOCOL)
 def vote_with_last_release(world: World) -> None:
     """Its node is then killed, and the printed remedy starts the new program in its folder."""
     assert world.old
     old, folder, net = replace(world.program, binary=world.old), world.new_folder("old"), world.net
     world.note(f"{folder.name} runs the last release")
-    options = addresses(old.reserve_ports(), [node.port for node in net.nodes])
+    options = addresses(old.reserve_ports(), [node.port for node in net.gateways()])
     succeed(old, "init", "--genesis", net.genesis_file, *options, "--dir", folder)
     node = Node(folder, False)
     expect(not node.launch(old), Promise.LIVE, "the last release does not start")

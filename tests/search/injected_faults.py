@@ -8,6 +8,7 @@ from nodes import Node, command, succeed
 from promises import Promise, expect
 from remedies import Operator
 from sending import send_a_burst
+from verdicts import judge_verdicts
 from world import World, step
 
 
@@ -76,6 +77,8 @@ def split_testnet(world: World) -> None:
     for node in [] if is_one_way else cut:
         height = (node.get("status") or {"height": 0})["height"]
         expect(height <= last_possible, Promise.FAULT, f"{node.name} got block {height} through the partition")
+    if not is_one_way and random.random() < 0.25:
+        judge_verdicts(world)
     heal_as_advised(world)
 
 
@@ -95,8 +98,11 @@ def dispensable(world: World) -> list[Node]:
 
 @step(0.8, lambda world: world.is_calm() and dispensable(world))
 def diverge(world: World) -> None:
+    diverge_and_repair(world, world.random.choice(dispensable(world)))
+
+
+def diverge_and_repair(world: World, node: Node) -> None:
     recover(Operator(world), world.chain.height)
-    node = world.random.choice(dispensable(world))
     inject(world, "diverge", node.name)
     node.state = "diverged"
     code, roots = command(world.program, "verify", "roots", "--dir", world.net.home)
@@ -105,5 +111,7 @@ def diverge(world: World) -> None:
     for report in (roots, command(world.program, "status", "--dir", world.net.home)[1]):
         blamed = [one["name"] for one in report["nodes"] + report["others"] if one["verdict"]["result"] == "differs"]
         expect(blamed == [node.name], Promise.FAULT, f"{node.name} has diverged, but the verdicts blame {blamed}")
+    judge_verdicts(world)
     carry_on(world)
     recover(Operator(world), world.chain.height)
+    judge_verdicts(world)

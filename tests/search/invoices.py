@@ -39,7 +39,7 @@ def request_for(world: World, invoice: Transaction, user: User) -> dict[str, Any
     if isinstance(first, Transfer) and world.chain.state.settings.has_unit and world.has_caught_up():
         order["typed"] = f"{first.amount // 100}.{first.amount % 100:02}EUR"
     world.note(f"{payer} sends {order['reference']} with {user.name}: {invoice.operations!s:.130}")
-    seconds = PATIENT_SECONDS if world.has_quorum() else 1
+    seconds = PATIENT_SECONDS if world.serves_users() else 1
     return {"key": str(world.key_files[payer]), "orders": [order], "seconds": seconds, "valid_for": None, "waits": True}
 
 
@@ -128,7 +128,7 @@ def pay_invoices_in_list(world: World) -> None:
     world.orders.labels.append(RowList(world.address(payer), stem.name, ()))
     send(world, world.random.choice(invoices))
     options = ["--label", stem.name, "--reference-column", "invoice", "--key", world.key_files[payer], "--yes"]
-    options += ["--timeout", PATIENT_SECONDS if world.has_quorum() else 1]
+    options += ["--timeout", PATIENT_SECONDS if world.serves_users() else 1]
     answer = world.command_line().run("tx", "pay", write_sheet(stem, rows, world.random), *options)
     world.note(f"{payer} pays {stem.name} as a list: {answer.get('error', 'done')!s:.200}")
     world.chain.advance()

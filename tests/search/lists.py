@@ -80,13 +80,13 @@ def words_for(world: World, wanted: RowList) -> list[object]:
     sender = next(name for name in PEOPLE if world.address(name) == wanted.sender)
     world.note(f"  {sender} runs `tx {words[0]}` on {file.name} with {line.name}{', by force' * ('--force' in words)}")
     words += ["--label", random.choice((wanted.label, wanted.label.upper())), "--key", world.key_files[sender]]
-    return [*line.place, "tx", *words, "--yes", "--timeout", PATIENT_SECONDS if world.has_quorum() else 1]
+    return [*line.place, "tx", *words, "--yes", "--timeout", PATIENT_SECONDS if world.serves_users() else 1]
 
 
 def await_moment(world: World) -> None:
     """Waits for the blocks of none, some or all transactions of a run that has just begun."""
     height, deadline = world.chain.height + world.random.randrange(4), time.monotonic() + KILL_SECONDS_MAX
-    while world.chain.height < height and time.monotonic() < deadline and world.has_quorum():
+    while world.chain.height < height and time.monotonic() < deadline and world.serves_users():
         time.sleep(0.005)
         world.chain.advance()
     time.sleep(world.random.uniform(0, 0.1))
@@ -141,7 +141,9 @@ def run_to_end(world: World, wanted: RowList) -> None:
             world.net.end(node, "kill")
             world.net.start(node)
             # A command that knows no other node may not have reached this one.
-            is_calm = is_calm and len(world.net.known_in(world.net.home)) > 1 and not any("--node" in x for x in lines)
+            knows_others = all(len(world.net.known_in(folder)) > 1 for folder in (world.net.home, world.net.front))
+            knows_others &= not any("--node" in line for line in lines)
+            is_calm = is_calm and (knows_others or node not in world.net.outermost())
     runs = [one.result() for one in started]
     chain.advance()
     judge_runs(world, wanted, runs)

@@ -41,7 +41,8 @@ class Mirror:
 
     def start(self) -> None:
         program, self.net = self.world.program, self.world.net
-        line: list[str | Path] = [program.binary, "--json", "mirror", self.file, "--dir", self.net.desk]
+        self.nodes = self.net.outermost()
+        line: list[str | Path] = [program.binary, "--json", "mirror", self.file, "--dir", self.net.front]
         line += CommandOptions.state_memory
         with self.log.open("w") as lines, self.file.with_suffix(".log").open("a") as errors:
             self.process = subprocess.Popen(line, env=program.env, stdout=lines, stderr=errors, text=True)
@@ -163,7 +164,7 @@ def compare_tables(world: World, mirror: Mirror) -> None:
 
 
 def verify(world: World, file: Path) -> tuple[int, Any]:
-    code, answer = command(world.program, "mirror", "verify", file, "--dir", world.net.desk)
+    code, answer = command(world.program, "mirror", "verify", file, "--dir", world.net.front)
     is_checked = not answer.get("unchecked") or may_lack_blocks(world)
     expect(is_checked, Promise.MIRROR, f"all nodes have all blocks, but `mirror verify` says {answer}")
     return code, answer
@@ -196,8 +197,8 @@ def judge_mirror(world: World) -> bool:
     """On a calm network, a mirror catches up, or it stops if its last block may be undone. Returns which."""
     world.settle()
     mirror, height = world.kept["mirror"], world.chain.height
-    # After a restore, its operator starts it again with the folder of the new chain.
-    if mirror.net is not world.net or mirror.process.poll() is not None:
+    # After a restore or a rollback, its operator starts it again with the new nodes.
+    if not set(mirror.nodes) & set(world.net.nodes) or mirror.process.poll() is not None:
         mirror.kill()
         mirror.start()
 

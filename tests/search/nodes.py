@@ -1,13 +1,15 @@
 """The nodes of the running chain, and the commands with which an operator controls them."""
 
 import json
+import re
 import shlex
 import shutil
 import signal
 import subprocess
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, field, replace
+from enum import Enum
 from http.client import HTTPException
 from pathlib import Path
 from typing import Any, TypeVar
@@ -24,6 +26,21 @@ T = TypeVar("T")
 
 PANIC = 101
 PROBE_SECONDS = 20
+SENTRY_SUFFIX = "-sentry"
+
+
+class Layout(Enum):
+    MESH = "mesh"
+    SENTRIES = "sentries"
+    LINE = "line"
+
+
+class Role(Enum):
+    # A validator or one of its equals. In a mesh, users talk to these nodes.
+    CORE = "core"
+    # A sentry, or a follower that another one follows.
+    RELAY = "relay"
+    OUTER = "outer"
 
 
 def wait(promise: Promise, what: str, probe: Callable[[], T | None], seconds: float = TIMEOUT_SECONDS) -> T:
@@ -71,7 +88,7 @@ def succeed(program: Program, *words: object, promise: Promise = Promise.LIVE, c
     return document
 
 
-def addresses(port: int, peers: Sequence[int]) -> list[str]:
+def addresses(port: int, peers: Iterable[int]) -> list[str]:
     options = ["--listen", f"127.0.0.1:{port}", "--http", f"127.0.0.1:{port + 1}"]
     return options + [word for peer in peers for word in ("--peer", f"127.0.0.1:{peer}")]
 
@@ -81,6 +98,7 @@ class Node:
     folder: Path
     # False for a node with a folder of its own, which runs with `tintype node`.
     is_in_testnet: bool
+    role: Role = Role.CORE
     state: str = "running"
     # Seconds by which its clock is wrong.
     clock: int = 0
@@ -95,12 +113,33 @@ class Node:
         self.name, self.key = self.folder.name, SecretKey.load(self.folder / "key")
         self.url = f"http://{self.settings()['http']['address']}"
         self.port = int(self.settings()["p2p"]["listen"][0].rpartition("/")[2])
+        # Its operator's copy, which outlasts the folder.
+        self.secret = (self.folder / "key").read_bytes()
+        self.read_links()
+
+    def read_links(self) -> None:
+        p2p = self.settings()["p2p"]
+        self.dials = {int(port) for port in re.findall(r"/tcp/(\d+)", " ".join(p2p["peers"]))} - {self.port}
+        self.discovers = bool(p2p.get("discovery", True))
 
     def settings(self) -> Any:
         return tomllib.loads((self.folder / "tintype.toml").read_text())
 
+    def dial_only(self, *peers: "Node") -> None:
+        file, listed = self.folder / "tintype.toml", [f"/ip4/127.0.0.1/tcp/{peer.port}" for peer in peers]
+        file.write_text(re.sub(r"(?ms)^peers = \[.*?\]$", f"peers = {json.dumps(listed)}", file.read_text()))
+
     def backfills(self) -> bool:
-        return self.was_repaired or bool(self.settings()["sync"]["backfill"])
+        """Whether it may have blocks that it has not executed. A node that jumps to a snapshot fills the gap."""
+        has_jumped = "fetching a newer snapshot" in (self.folder / "node.log").read_text(errors="replace")
+        return self.was_repaired or has_jumped or bool(self.settings()["sync"]["backfill"])
+
+    def is_ready(self) -> bool:
+        try:
+            with HTTP.open(f"{self.url}/ready", timeout=PROBE_SECONDS):
+                return True
+        except (OSError, HTTPException):
+            return False
 
     def get(self, path: str, body: Any = None) -> Any:
         """Returns `None` for any failure."""
@@ -136,17 +175,26 @@ class Node:
         return not status or status["validator"] and not status["voting"]
 
 
+def testnet_node(folder: Path, layout: Layout) -> Node:
+    if folder.name.endswith(SENTRY_SUFFIX):
+        return Node(folder, True, Role.RELAY)
+    is_core = layout is not Layout.SENTRIES or folder.with_name(folder.name + SENTRY_SUFFIX).exists()
+    return Node(folder, True, Role.CORE if is_core else Role.OUTER)
+
+
 class Network:
     """A testnet with or without outside nodes, or members on separate hosts."""
 
-    def __init__(self, program: Program, home: Path, nodes: list[Node]) -> None:
+    def __init__(self, program: Program, home: Path, nodes: list[Node], layout: Layout) -> None:
         """`home` is the folder of the testnet. For separate hosts it gets their remotes, like `desk`."""
-        self.program, self.home, self.nodes = program, home, nodes
+        self.program, self.home, self.nodes, self.layout = program, home, nodes, layout
+        # The operators' folder, with every node as a remote, and the users', with the outermost nodes.
         self.desk = home.with_name(f"{home.name}-desk")
+        self.front = self.desk if layout is Layout.MESH else home.with_name(f"{home.name}-front")
         self.is_testnet = nodes[0].is_in_testnet
         self.genesis_file = self.desk / "genesis.json"
         self.desks = [self.desk] if self.is_testnet else [self.desk, home]
-        for desk in self.desks:
+        for desk in {*self.desks, self.front}:
             desk.mkdir()
             shutil.copy(nodes[0].folder / "genesis.json", desk)
         self.genesis = json.loads(self.genesis_file.read_text())
@@ -158,14 +206,52 @@ class Network:
         self.chain_id = wait(Promise.LIVE, "a node answers", lambda: nodes[0].get("status"))["chain_id"]
 
     @classmethod
-    def of_testnet(cls, program: Program, home: Path) -> "Network":
-        return cls(program, home, [Node(folder, True) for folder in sorted(home.glob("node*"))])
+    def of_testnet(cls, program: Program, home: Path, layout: Layout) -> "Network":
+        net = cls(program, home, [testnet_node(folder, layout) for folder in sorted(home.glob("node*/"))], layout)
+        for node in {net.nodes[0], *net.in_role(Role.CORE)} if layout is Layout.SENTRIES else ():
+            peers = {one.name for one in net.neighbours(node)}
+            is_hidden = peers == {node.name + SENTRY_SUFFIX} and not node.discovers
+            expect(is_hidden, Promise.LAYOUT, f"{node.name} has the peers {peers}")
+        return net
 
     def having(self, *states: str) -> list[Node]:
         return [node for node in self.nodes if node.state in states]
 
+    def in_role(self, role: Role) -> list[Node]:
+        return [node for node in self.nodes if node.role is role]
+
+    def outermost(self) -> list[Node]:
+        """The nodes that users talk to."""
+        return list(self.nodes) if self.layout is Layout.MESH else self.in_role(Role.OUTER)
+
+    def gateways(self) -> list[Node]:
+        """The peers of a new node."""
+        relays = self.in_role(Role.RELAY)
+        return (relays[-1:] if self.layout is Layout.LINE else relays) or list(self.nodes)
+
     def known_in(self, folder: Path) -> list[Node]:
+        if folder == self.front:
+            return self.outermost()
         return [node for node in self.nodes if node.is_in_testnet or folder in self.desks]
+
+    def neighbours(self, node: Node) -> list[Node]:
+        """The nodes that it has a link with while both run."""
+
+        def is_linked(other: Node) -> bool:
+            find_each_other = self.layout is Layout.MESH and node.discovers and other.discovers
+            return find_each_other or other.port in node.dials or node.port in other.dials
+
+        return [other for other in self.nodes if other is not node and is_linked(other)]
+
+    def groups(self, nodes: Collection[Node]) -> list[list[Node]]:
+        """Splits these nodes into those that reach each other without any further node."""
+        groups, left = [], list(nodes)
+        while left:
+            groups.append(group := [left.pop(0)])
+            for node in group:
+                group += [other for other in self.neighbours(node) if other in left]
+                left = [other for other in left if other not in group]
+        return groups
 
     def add(self, node: Node) -> None:
         self.nodes.append(node)
@@ -176,7 +262,7 @@ class Network:
     def remove(self, node: Node) -> None:
         self.end(node, "kill")
         self.nodes.remove(node)
-        for desk in self.desks:
+        for desk in self._desks_of(node):
             succeed(self.program, "remote", "remove", node.name, "--dir", desk)
 
     def start(self, node: Node) -> None:
@@ -194,7 +280,7 @@ class Network:
         if node.process:
             node.process.send_signal(signal.SIGKILL if how == "kill" else signal.SIGTERM)
             stop(node.process)
-        elif node.state != "stopped":
+        elif node.is_in_testnet and node.state != "stopped":
             self._control(how, node)
         node.state = "stopped"
 
@@ -210,6 +296,9 @@ class Network:
         clock = node.clock if verb == "start" else 0
         succeed(self.program, "testnet", verb, node.name, "--dir", self.home, clock=clock)
 
+    def _desks_of(self, node: Node) -> set[Path]:
+        return {*self.desks, *[self.front] * (node.role is Role.OUTER)}
+
     def _announce(self, node: Node) -> None:
-        for desk in self.desks:
+        for desk in self._desks_of(node):
             succeed(self.program, "remote", "add", node.name, node.url, "--dir", desk)

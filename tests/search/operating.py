@@ -5,16 +5,17 @@ import os
 import re
 import shutil
 import time
+from collections.abc import Sequence
 from pathlib import Path
 
-from nodes import Node, addresses, command, succeed, wait
+from nodes import Layout, Node, Role, addresses, command, succeed, testnet_node, wait
 from orders import Order, Verdict
 from promises import Broken, Promise, expect
 from remedies import Operator
 from sending import admit
 from world import SOME_NODE, World, step
 
-NODES_MAX = 6
+NODES_MAX = {Layout.MESH: 6, Layout.SENTRIES: 10, Layout.LINE: 8}
 # The manual gives a node 15 s to report an absent validator.
 NOTICE_SECONDS = 40
 
@@ -117,14 +118,23 @@ def make_blocks(world: World) -> None:
         world.tick()
 
 
-@step(1.5, lambda world: any("ledger" not in node.settings() for node in world.running()))
+def prunes(node: Node) -> bool:
+    """No seed reaches the limit that the search puts on bytes."""
+    return "keep_blocks" in node.settings().get("ledger", ())
+
+
+@step(1.5, lambda world: not all(map(prunes, world.running())))
 def prune(world: World) -> None:
-    node = world.random.choice([node for node in world.running() if "ledger" not in node.settings()])
-    world.note(f"{node.name} keeps 8 blocks")
+    limit_blocks(world, world.random.choice([node for node in world.running() if not prunes(node)]), "keep_blocks = 8")
+
+
+def limit_blocks(world: World, node: Node, limit: str) -> None:
+    world.note(f"{node.name} has {limit}")
     world.net.end(node, "stop")
     file = node.folder / "tintype.toml"
     text = re.sub(r"(?m)^keep = \d+", "keep = 2", file.read_text())
-    file.write_text(text + "\n[ledger]\nkeep_blocks = 8\n")
+    text = re.sub(r"\[ledger\]\nkeep_bytes = .*\n", "", text)
+    file.write_text(f"{text}\n[ledger]\n{limit}\n")
     world.net.start(node)
 
 
@@ -141,7 +151,8 @@ def limit_memory(world: World) -> None:
 
 
 def may_join(world: World) -> bool:
-    return world.has_quorum() and len(world.net.nodes) < NODES_MAX
+    has_way_in = any(node in world.live() for node in world.net.gateways())
+    return has_way_in and len(world.net.nodes) < NODES_MAX[world.net.layout]
 
 
 @step(1.5, lambda world: may_join(world) and world.net.is_testnet)
@@ -150,14 +161,16 @@ def join(world: World) -> None:
     name = world.new_folder(world.random.choice(("a", "z"))).name
     world.note(f"testnet add {name} {' '.join(options)}")
     succeed(world.program, "testnet", "add", name, *options, "--timeout", 100, "--dir", world.net.home)
-    world.net.add(Node(world.net.home / name, True))
+    world.net.add(testnet_node(world.net.home / name, world.net.layout))
     world.close_libraries()
 
 
-def outside_node(world: World, folder: Path) -> Node:
-    options = addresses(world.program.reserve_ports(), [node.port for node in world.net.nodes])
+def outside_node(world: World, folder: Path, only_peers: Sequence[Node] = ()) -> Node:
+    """Creates a node with a folder of its own, at the edge of the network unless it gets `only_peers`."""
+    options = addresses(world.program.reserve_ports(), [node.port for node in only_peers or world.net.gateways()])
+    options += ["--no-discovery"] * bool(only_peers)
     succeed(world.program, "init", "--genesis", world.net.genesis_file, *options, "--dir", folder)
-    return Node(folder, False)
+    return Node(folder, False, Role.OUTER)
 
 
 @step(1, lambda world: may_join(world) and (world.is_calm() or not world.chain.state.access.is_private))
@@ -174,7 +187,7 @@ def join_from_outside(world: World) -> None:
 def join_by_invitation(world: World) -> None:
     """The first attempt is killed at some point. Afterwards, the node's folder knows all validators."""
     world.settle()
-    program, host, folder = world.program, a_node(world, "running"), world.new_folder("invited")
+    program, host, folder = world.program, world.random.choice(world.net.gateways()), world.new_folder("invited")
     world.note(f"{folder.name} joins with an invitation of {host.name}")
     line = succeed(program, "invite", "--dir", host.folder)["invitation"]
     words = ["join", line, *addresses(program.reserve_ports(), []), "--dir", str(folder)]
@@ -183,7 +196,7 @@ def join_by_invitation(world: World) -> None:
     time.sleep(world.random.random() / 3)
     killed.kill()
     killed.wait()
-    node = Node(folder, False)
+    node = Node(folder, False, Role.OUTER)
     if world.chain.state.access.is_private:
         expect(not (folder / "genesis.json").exists(), Promise.CLOSED, f"{node.name} has the genesis")
         admit(world, node)
@@ -191,12 +204,15 @@ def join_by_invitation(world: World) -> None:
     expect(joined["chain_id"] == world.net.chain_id, Promise.LIVE, f"{node.name} has joined {joined}")
     has_past = (folder / "past").exists() or not (host.folder / "past").exists()
     expect(has_past, Promise.LIVE, f"{node.name} lacks the past")
+    node.read_links()
     world.net.add(node)
     world.close_libraries()
 
     def knows_validators() -> bool:
         code, roots = command(program, "verify", "roots", "--dir", folder)
-        return not code and len(roots["nodes"]) == 1 + len(world.chain.state.validators[2])
+        known = roots.get("nodes", []) + roots.get("others", []) * (world.net.layout is not Layout.MESH)
+        validators = [one for one in known[1:] if one.get("validator", True)]
+        return not code and len(validators) == len(world.chain.state.validators[2])
 
     wait(Promise.LIVE, f"{node.name} compares itself with the validators", knows_validators)
 

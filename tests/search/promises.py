@@ -29,6 +29,11 @@ class Promise(Enum):
     KEY = "A replaced key can no longer sign for its account"
     REMEDY = "A stalled node prints the steps to recover"
     FAULT = "An injected fault is in effect when its command returns"
+    LAYOUT = "A node without discovery has only the links that were configured"
+    VERDICT = "A verdict rests on evidence, and every node has the evidence"
+    READY = "A node is ready only while it follows the chain"
+    TRUST = "A node never jumps over a trusted block that it has not checked"
+    HISTORY = "A node keeps the blocks that its limits say to keep, and fills its gap"
     HEALTH = "`status` and `doctor` fail when an operator needs to act"
 
 

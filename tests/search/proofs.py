@@ -38,8 +38,8 @@ def save_proof(world: World) -> None:
     world.settle()
     line, truth = a_question(world)
     world.note(f"an auditor saves a proof of {line}, and verifies the last ones")
-    options = ("--proof", "--min-height", world.chain.height, "--dir", world.net.desk)
-    holders = [node for node in world.running() if line[0] == "tx" and has_transaction(node, line[1])]
+    options = ("--proof", "--min-height", world.chain.height, "--dir", world.net.front)
+    holders = [node for node in world.entrances() if line[0] == "tx" and has_transaction(node, line[1])]
     code, answer = command(world.program, "query", *options, *line)
     if code != 0 and line[0] == "tx" and not any(has_transaction(node, line[1]) for node in holders):
         return

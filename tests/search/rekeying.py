@@ -55,7 +55,7 @@ def send_with(world: World, user: User, key: str, operation: Operation) -> None:
 
 def post_with(world: World, key: str, operations: list[Operation]) -> list[Order]:
     """Posts a transaction for each operation."""
-    node, drafts = world.random.choice(world.running()), []
+    node, drafts = world.random.choice(world.entrances()), []
     first = (node.get(f"accounts/{world.address(key)}") or {}).get("next_nonce", 0)
     for nonce, operation in enumerate(operations, first):
         world.names += 1

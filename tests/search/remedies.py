@@ -101,6 +101,8 @@ class Operator:
                 return bool(self.signed_up_to.get(node, remedy["height"]) < remedy["height"])
             case "restart" | "accept_hole" | "start_signer" | "hand_over":
                 return lasted > RESTART_AFTER_SECONDS
+            case "rejoin":
+                return bool(self._hosts_for(node))
             case "restore":
                 return self.may_restore and bool(remedy["command"]) and lasted > REPORT_SECONDS
             case kind:
@@ -127,18 +129,24 @@ class Operator:
             case ["tintype", "signer", *_] if self.run_signer:
                 return self.run_signer(line.removeprefix("tintype "))
             case ["tintype", "join", *words]:
-                host = next(one for one in self.world.running() if one not in self.signed_up_to)
+                host = self._hosts_for(node)[0]
                 invitation = wait(Promise.REMEDY, "a node invites", lambda: self._invitation(host))
                 given = {'"$LINE"': invitation, '"$KEY_FILE"': self.saved_keys[node]}
                 # These were the operator's options, too, when it first made the folder.
-                options = addresses(node.port, [one.port for one in net.nodes if one is not node])
+                options = addresses(node.port, sorted(node.dials)) + ["--no-discovery"] * (not node.discovers)
                 succeed(program, "join", *(given.get(word, word) for word in words), *options, promise=Promise.REMEDY)
+                node.read_links()
             case ["tintype", *words]:
                 code, document = command(program, *words)
                 return code and document
             case _:
                 subprocess.run(["sh", "-ec", line], check=True)
         return None
+
+    def _hosts_for(self, node: Node) -> list[Node]:
+        """The nodes that can invite it, beginning with those that have kept their disks."""
+        hosts = (one for one in self.world.net.neighbours(node) if one.state == "running")
+        return sorted(hosts, key=lambda one: (one in self.signed_up_to, one.port not in node.dials))
 
     def _invitation(self, host: Node) -> Any:
         return command(self.world.program, "invite", "--dir", host.folder)[1].get("invitation")

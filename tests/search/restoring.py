@@ -3,14 +3,15 @@
 import hashlib
 import json
 import subprocess
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
 from certified import Block, Outcome, is_of_a_user
 from harness.program import stop
+from layouts import complete_layout, create_sentries
 from members import judge_members
-from nodes import Network, Node, addresses, command, succeed, wait
+from nodes import Layout, Network, Node, Role, addresses, command, succeed, wait
 from orders import Order
 from promises import Promise, expect
 from rekeying import judge_keys
@@ -121,7 +122,7 @@ def export(world: World) -> None:
 
 def destroy(world: World) -> None:
     """Kills all processes, half of the time while transactions are on their way."""
-    if world.running() and world.random.random() < 0.5:
+    if world.random.random() < 0.5:
         send_a_burst(world, takes_snapshot=False)
     world.close_libraries()
     for node in world.random.sample(world.net.nodes, len(world.net.nodes)):
@@ -172,11 +173,12 @@ def restore_testnet(world: World, arguments: list[object], heirs: list[Node]) ->
         [word for node in heirs for word in ("--validator-key", node.folder / "key")],
     )
     options = ["--validators", world.random.choice((1, 4)), "--base-port", world.program.reserve_ports(), *keys]
+    options += ["--sentries"] * (world.net.layout is Layout.SENTRIES)
     report = succeed(world.program, "restore", *arguments, *options, "--dir", home)
-    return report, Network.of_testnet(world.program, home)
+    return report, Network.of_testnet(world.program, home, world.net.layout)
 
 
-def restore_hosts(world: World, arguments: list[object], heirs: list[Node]) -> tuple[Any, Network]:
+def restore_hosts(world: World, arguments: list[object], heirs: list[Node], is_private: bool) -> tuple[Any, Network]:
     """Four members restore with one key each, and must arrive at one chain id."""
     home, first_port = world.new_folder("members"), world.program.reserve_ports()
     files = [node.folder / "key" for node in heirs]
@@ -187,9 +189,15 @@ def restore_hosts(world: World, arguments: list[object], heirs: list[Node]) -> t
     hosts = {world.new_folder("host"): file for file in files}
     members = [f"{host.name}={SecretKey.load(file).public_key_bech32}" for host, file in hosts.items()]
     ports, reports = [first_port + 2 * index for index in range(len(hosts))], []
-    for port, (host, file) in zip(ports, hosts.items(), strict=True):
+    has_sentries = world.net.layout is Layout.SENTRIES
+    sentries = [(port + 2 * len(hosts), world.random.randbytes(32).hex().encode()) for port in ports if has_sentries]
+    for index, (host, file) in enumerate(hosts.items()):
         world.random.shuffle(members)
-        options = [word for member in members for word in ("--validator", member)] + addresses(port, ports)
+        options = [word for member in members for word in ("--validator", member)]
+        options += addresses(ports[index], [sentries[index][0]] if has_sentries else ports)
+        options += ["--no-discovery"] * has_sentries
+        for _, secret in sentries if is_private else ():
+            options += ["--member", SecretKey(secret.decode()).public_key_bech32]
         reports.append(
             succeed(world.program, "restore", *arguments, *options, "--label", home.name, "--key", file, "--dir", host)
         )
@@ -197,7 +205,9 @@ def restore_hosts(world: World, arguments: list[object], heirs: list[Node]) -> t
     nodes = [Node(host, False) for host in hosts]
     for node, heir in zip(nodes, heirs, strict=False):
         node.tokens = heir.tokens
-    return reports[0], Network(world.program, home, nodes)
+    if has_sentries:
+        nodes += create_sentries(world, nodes, sentries)
+    return reports[0], Network(world.program, home, nodes, world.net.layout)
 
 
 def take_over(world: World, net: Network, last: int, newest: int) -> None:
@@ -221,6 +231,9 @@ def take_over(world: World, net: Network, last: int, newest: int) -> None:
         outcomes = tuple(Outcome(OUTCOMES.index(outcome), 0) for outcome in block.outcomes)
         chain.append(Block(block.hash, block.header, transactions, None, block.certificate, outcomes), kept)
     world.first_block = last + 1
+    if (access := chain.state.access).is_private:
+        sentries = {node.key.public_key for node in net.in_role(Role.RELAY)}
+        chain.state.access = replace(access, members=access.members | sentries)
 
 
 def check_past(world: World, source: Source, report: Any) -> None:
@@ -287,12 +300,16 @@ def restore(world: World, to_hosts: bool) -> None:
     owed = [order for order in owed if not world.orders.may_be_dropped(order, min(last, chain.height))]
     later = {id: one.effect.outcome for id, one in chain.executed.items() if last < one.height <= source.last}
 
-    report, net = (restore_hosts if to_hosts else restore_testnet)(world, arguments, heirs)
+    undone = rehearsal.get("undone") or {"blocks": 0, "unread_blocks": 0}
+    newest = max(source.last, last + undone["blocks"] - undone["unread_blocks"])
+    if to_hosts:
+        report, net = restore_hosts(world, arguments, heirs, chain.states[min(newest, chain.height)].access.is_private)
+    else:
+        report, net = restore_testnet(world, arguments, heirs)
     changed = {file.name for file, _ in digests(source) ^ before}
     expect(changed <= {"replaced"}, Promise.REPLACED, f"a restore has changed {changed} in its source")
     expect(report["continues"] == rehearsal["continues"], Promise.ONCE, "the dry run has continued another block")
-    undone = report.get("undone") or {"blocks": 0, "unread_blocks": 0}
-    take_over(world, net, last, max(source.last, last + undone["blocks"] - undone["unread_blocks"]))
+    take_over(world, net, last, newest)
     carried = [id for id, one in chain.executed.items() if one.height > last]
     expect(in_flight == "keep" or not carried, Promise.ONCE, f"it has carried {carried} unasked")
     for order in owed:
@@ -313,6 +330,7 @@ def go_on(world: World) -> None:
     world.settle()
     wait(Promise.LIVE, "all validators vote", lambda: not any(node.is_silent() for node in world.net.nodes))
     judge_members(world)
+    complete_layout(world)
     judge_keys(world)
 
 

@@ -25,14 +25,16 @@ import injected_faults  # noqa: F401
 import invoices  # noqa: F401
 import lists  # noqa: F401
 import proofs  # noqa: F401
+import relays  # noqa: F401
 import restoring  # noqa: F401
 import statements  # noqa: F401
 import tokens  # noqa: F401
 from harness.faults import CONTROL, with_faults
 from harness.program import LAST_RELEASE, binary, build, example, sandbox
+from layouts import complete_layout
 from members import judge_members
 from mirroring import judge_mirror
-from nodes import CommandOptions, succeed
+from nodes import CommandOptions, Layout, succeed
 from operating import heal_all
 from promises import Broken, Findings, Promise, expect
 from reading import balances
@@ -55,6 +57,7 @@ Step = tuple[int, str]
 @dataclass
 class Run:
     seed: int
+    layout: Layout
     steps: list[Step] = field(default_factory=list)
     story: list[str] = field(default_factory=list)
     # Each broken promise, with the first words that say how.
@@ -108,15 +111,16 @@ def processes_in(folder: Path) -> list[str]:
 
 def run(seed: int, options: Any, steps: list[Step] | None = None) -> Run:
     """Runs the given steps as far as they are possible, or else draws them."""
-    result = Run(seed)
+    result = Run(seed, options.layout or list(Layout)[seed % len(Layout)])
     Findings.keeps_going, Findings.found = options.keep_going, {}
     CommandOptions.state_memory = Random(f"memory {seed}").choice(((), (), ("--state-memory", "1KB")))
     with sandbox(binary()) as program:
         program.env = with_faults(program.env)
         program.cleanup.callback(Path(program.env[CONTROL]).unlink)
         try:
-            world = World(program, Random(seed), options.code, options.old)
+            world = World(program, Random(seed), options.code, options.old, result.layout)
             result.story = world.story
+            complete_layout(world)
             for number, name in draw(world, seed, options.steps, options.deadline) if steps is None else steps:
                 if steps is None or KINDS[name].is_possible(world):
                     result.steps.append((number, name))
@@ -136,7 +140,7 @@ def run(seed: int, options: Any, steps: list[Step] | None = None) -> Run:
             result.broken["The search itself"] = traceback.format_exc()
         for found in Findings.found.values():
             result.broken.setdefault(found.promise.value, str(found))
-        if result.broken and options.keep and steps is None:
+        if result.broken and options.keep and steps is options.only:
             program.stop_testnets()
             shutil.copytree(
                 program.folder, options.keep / f"{seed}-{program.folder.name}", ignore_dangling_symlinks=True
@@ -169,7 +173,8 @@ def report(failed: Run, options: Any) -> None:
     steps = shortened(failed.steps, fails, time.time() + options.shorten)
     print(f"\nseed {failed.seed} fails after {len(steps)} of its {len(failed.steps)} steps:")
     print(*shortest[-1].story, *shortest[-1].broken.values(), sep="\n")
-    print(f"repeat it with --first {failed.seed} --only {','.join(f'{n}:{name}' for n, name in steps)}", flush=True)
+    only = ",".join(f"{number}:{name}" for number, name in steps)
+    print(f"repeat it with --first {failed.seed} --layout {failed.layout.value} --only {only}", flush=True)
 
 
 def search(options: Any) -> Iterator[Run]:
@@ -205,6 +210,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.ArgumentDefaultsHelpFormatter)
     parser.add_argument("--seeds", type=int, default=1, metavar="N", help="number of seeds")
     parser.add_argument("--first", type=int, default=1, metavar="S", help="first seed")
+    parser.add_argument("--layout", type=Layout, metavar="NAME", help="mesh, sentries or line; else seeds take turns")
     parser.add_argument("--steps", type=int, default=100, metavar="N", help="steps of each seed")
     parser.add_argument("--seconds", type=int, metavar="S", help="draw steps for this long, in any number of seeds")
     parser.add_argument("--jobs", type=int, default=2 * (os.cpu_count() or 1), metavar="N", help="seeds at once")
@@ -224,7 +230,8 @@ def main() -> None:
     for one in search(options):
         runs.append(one)
         verdict = "".join(f"\n  {why}" for why in one.broken.values()) or " passed"
-        print(f"seed {one.seed}, {len(one.steps)} steps, {one.seconds.total() // 1000} s:{verdict}", flush=True)
+        size = f"{len(one.steps)} steps, {one.seconds.total() // 1000} s"
+        print(f"seed {one.seed}, {one.layout.value}, {size}:{verdict}", flush=True)
     met, kinds = meetings(runs), Counter(name for one in runs for _, name in one.steps)
     seconds = sum((one.seconds for one in runs), Counter[str]())
     print(*(f"{name:>20} {kinds[name]:5} times, {seconds[name] // 1000} s" for name in KINDS), sep="\n")
@@ -234,6 +241,9 @@ def main() -> None:
     failed = [one for one in runs if one.broken]
     for one in failed:
         report(one, options)
+    for layout in Layout:
+        its = [one for one in runs if one.layout is layout]
+        print(f"{layout.value}: {sum(not one.broken for one in its)} of {len(its)} seeds passed")
     print(f"{len(runs) - len(failed)} of {len(runs)} seeds passed, with {kinds.total()} steps")
     sys.exit(bool(failed) or not kinds or options.all_pairs and not all(met.values()))
 

@@ -4,7 +4,7 @@ import json
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from nodes import Node, succeed
+from nodes import Layout, Node, Role, command, succeed
 from orders import Verdict
 from promises import Promise, expect
 from users import order_for
@@ -35,7 +35,7 @@ NEWEST_PROTOCOL = 11
 
 
 def can_send(world: World) -> bool:
-    return bool(world.running())
+    return bool(world.entrances())
 
 
 def has_programs(world: World) -> bool:
@@ -143,7 +143,7 @@ def pay_twice(world: World) -> None:
     random, sender = world.random, somebody(world)
     draft, valid_for = world.draft(sender, [a_payment(world, sender)]), a_validity(world)
     jobs = [(user, [world.orders.add(draft)]) for user in (world.user(), world.command_line())]
-    waits = world.has_quorum()
+    waits = world.serves_users()
     with ThreadPoolExecutor(random.choice((1, 2, 2))) as pool:
         answers = list(pool.map(lambda job: world.ask_to_send(job[0], sender, job[1], waits, valid_for), jobs))
     for (user, orders), answer in zip(jobs, answers, strict=True):
@@ -195,8 +195,8 @@ def write_beside_the_shelf(world: World) -> None:
 def send_a_burst(world: World, takes_snapshot: bool) -> None:
     """Signed transactions of several accounts, each through another node, with rivals for nonces."""
     random = world.random
-    for sender in random.sample(PEOPLE, 3):
-        node, rival_node = random.choice(world.running()), random.choice(world.running())
+    for sender in random.sample(PEOPLE, 3 * can_send(world)):
+        node, rival_node = random.choice(world.entrances()), random.choice(world.entrances())
         first = (node.get(f"accounts/{world.address(sender)}") or {}).get("next_nonce", 0)
         drafts = []
         for nonce in (*range(first, first + random.randrange(1, 8)), first):
@@ -217,7 +217,7 @@ def burst(world: World) -> None:
 @step(1, lambda world: world.is_calm() and world.has_caught_up())
 def backlog(world: World) -> None:
     """More than the links take at once, with a payment at its end that another account spends."""
-    node, spender = world.random.choice(world.running()), somebody(world)
+    node, spender = world.random.choice(world.entrances()), somebody(world)
     state = world.chain.upcoming()
 
     def drafts(sender: str, operations: list[Operation]) -> list[Transaction]:
@@ -254,7 +254,7 @@ def sign_and_send(world: World) -> None:
     file.write_text(json.dumps(document))
     for _ in range(2):
         line = world.command_line()
-        patience = ["--timeout", PATIENT_SECONDS] if world.has_quorum() else ["--no-wait"]
+        patience = ["--timeout", PATIENT_SECONDS] if world.serves_users() else ["--no-wait"]
         verdict = Verdict.read(line.run("tx", "send", file, *patience))
         world.note(f"{sender} sends {draft.operations!s:.110}, signed before, with {line.name}: {verdict.status}")
         if verdict.status == "pending":
@@ -331,13 +331,15 @@ def set_parameters(world: World) -> None:
 @step(1, can_govern)
 def change_validator(world: World) -> None:
     powers = world.chain.state.validators[2]
-    node = world.random.choice([node for node in world.net.nodes if node.is_in_testnet == world.net.is_testnet])
+    net = world.net
+    node = world.random.choice([node for node in net.in_role(Role.CORE) if node.is_in_testnet == net.is_testnet])
     now = powers.get(node.key.address, 0)
     power = world.random.choice([one for one in (0, 1, 1, 2, 7) if one != now and (one or len(powers) > 1)])
     change = ["add", node.key.public_key_bech32, "--power", power] if power else ["remove", node.key.public_key_bech32]
     if not power and world.chain.state.access.is_private:
         admit(world, node)
-    govern(world, "validator", *change)
+    # The command cannot see that a node behind a sentry runs.
+    govern(world, "validator", *change, *["--force"] * bool(power and net.layout is Layout.SENTRIES))
     expect(world.chain.state.validators[0].get(node.key.address, 0) == power, Promise.ONCE, "the power is another")
 
 
@@ -345,6 +347,10 @@ def change_validator(world: World) -> None:
 def upgrade(world: World) -> None:
     version = world.random.choice((world.chain.state.protocol + 1, NEWEST_PROTOCOL))
     world.settle()
+    words = ("upgrade", version, "--dry-run", "--key", world.validators()[0].folder / "key", "--timeout", 1)
+    _, answer = command(world.program, "tx", *words, "--dir", world.net.front)
+    advice = answer.get("error", {}).get("help") or ""
+    expect("start them with a newer" not in advice, Promise.REMEDY, f"all binaries are new, but: {answer}")
     if SHELF in world.chain.state.spaces:
         post_long_calls(world)
     approve(world, "upgrade", version)
@@ -353,7 +359,7 @@ def upgrade(world: World) -> None:
 
 def post_long_calls(world: World) -> None:
     """They are under way while the chain leaves protocol 10."""
-    node, program = world.random.choice(world.running()), world.random.choice(sorted(world.chain.state.programs))
+    node, program = world.random.choice(world.entrances()), world.random.choice(sorted(world.chain.state.programs))
     for sender in PEOPLE:
         first = (node.get(f"accounts/{world.address(sender)}") or {}).get("next_nonce", 0)
         world.names += 1

@@ -9,7 +9,7 @@ from typing import Any
 
 from certified import Chain, Logs
 from harness.program import Program
-from nodes import Network, Node, succeed, wait
+from nodes import Layout, Network, Node, succeed, wait
 from orders import Order, Orders, Verdict
 from promises import Promise, expect
 from sheets import write_sheet
@@ -50,7 +50,7 @@ def step(weight: float, when: Callable[["World"], object]) -> Callable[[Callable
 
 
 class World:
-    def __init__(self, program: Program, random: Random, code: bytes, old: Path | None) -> None:
+    def __init__(self, program: Program, random: Random, code: bytes, old: Path | None, layout: Layout) -> None:
         # The program of the last release.
         self.old = old
         self.program, self.random, self.code = program, random, code
@@ -68,7 +68,8 @@ class World:
             rows.append({"address": key["address"], "balance": 10**7})
         options += ["--accounts-file", write_sheet(self.new_folder("accounts"), rows, random).name]
         options += ["--private"] if protocol >= 10 and random.random() < 0.6 else []
-        options += random.choice(([], [], ["--followers", 1 if validators > 1 else 2]))
+        followers = ["--followers", 1 if validators > 1 else 2]
+        options += ["--sentries", *followers] if layout is Layout.SENTRIES else random.choice(([], [], followers))
         succeed(program, "testnet", "--detach", *options, "--base-port", program.reserve_ports(), "--dir", home)
         self.note(" ".join(map(str, ("testnet", *options))))
         for name in PEOPLE[3:]:
@@ -79,7 +80,7 @@ class World:
         self.tokens: dict[str, str] = {}
         # The key of a node that only visits.
         self.guest_seed = random.randbytes(32).hex()
-        self.net = Network.of_testnet(program, home)
+        self.net = Network.of_testnet(program, home, layout)
         self.logs = Logs(lambda: [node.folder for node in self.net.nodes])
         program.cleanup.callback(self.logs.closed.set)
         self.chain = Chain(self.net.genesis, self.logs)
@@ -109,13 +110,35 @@ class World:
     def running(self) -> list[Node]:
         return self.net.having("running")
 
+    def entrances(self) -> list[Node]:
+        """The running nodes that users talk to."""
+        return [node for node in self.net.outermost() if node.state == "running"]
+
     def faulty(self) -> list[Node]:
         return [node for node in self.net.nodes if node.state != "running" or node.clock]
 
-    def has_quorum(self, without: Node | None = None) -> bool:
+    def validators(self) -> list[Node]:
+        return [node for node in self.net.nodes if node.key.address in self.chain.state.validators[1]]
+
+    def with_quorum(self, nodes: list[Node]) -> list[Node]:
+        """Of these nodes, those that reach validators with more than 2/3 of the power through each other."""
         powers = self.chain.state.validators[1]
-        voters = (node for node in self.running() if not node.clock and node is not without)
-        return 3 * sum(powers.get(node.key.address, 0) for node in voters) > 2 * sum(powers.values())
+        for group in self.net.groups(nodes):
+            if 3 * sum(powers.get(node.key.address, 0) for node in group) > 2 * sum(powers.values()):
+                return group
+        return []
+
+    def live(self, without: Node | None = None) -> list[Node]:
+        """The nodes that must get new blocks. None of them depends on a node with a wrong clock."""
+        return self.with_quorum([node for node in self.running() if not node.clock and node is not without])
+
+    def has_quorum(self, without: Node | None = None) -> bool:
+        return bool(self.live(without))
+
+    def serves_users(self) -> bool:
+        """Whether a transaction can get from each running outermost node into a block."""
+        live = self.live()
+        return bool(live) and all(node in live or node.clock for node in self.entrances())
 
     def is_calm(self) -> bool:
         return not self.faulty()
@@ -126,15 +149,16 @@ class World:
         return self.past_from if first <= self.first_block and (node.folder / "past").exists() else first
 
     def command_line(self) -> CommandLine:
-        only = self.random.choice((None, self.random.choice(self.running())))
-        return CommandLine(
-            self.net, self.random.choice((self.net.home, self.net.desk)), only, self.random.random() < 0.5
-        )
+        random, net = self.random, self.net
+        only = random.choice((None, random.choice(self.entrances())))
+        folder = random.choice((net.home, net.front)) if net.layout is Layout.MESH else net.front
+        return CommandLine(net, folder, only, random.random() < 0.5)
 
     def user(self) -> User:
         name = self.random.choice((*LIBRARIES, "", ""))
         if name and name not in self.libraries:
-            self.libraries[name] = Library(name, self.net, self.random.sample(self.net.nodes, len(self.net.nodes)))
+            nodes = self.net.outermost()
+            self.libraries[name] = Library(name, self.net, self.random.sample(nodes, len(nodes)))
         return self.libraries[name] if name else self.command_line()
 
     def close_libraries(self) -> None:
@@ -155,7 +179,7 @@ class World:
         """Sends each list of operations as a transaction, at once and with one sender. Returns whether it waited."""
         orders = [self.orders.add(self.draft(sender, operations)) for operations in group]
         is_calm = self.is_calm() and self.has_caught_up()
-        waits = self.has_quorum() and self.random.random() < 0.8
+        waits = self.serves_users() and self.random.random() < 0.8
         self.record(user, orders, self.ask_to_send(user, sender, orders, waits, valid_for))
         for order in orders if is_calm and waits and valid_for is None else ():
             states = [self.chain.upcoming(height) for height in range(order.sent_at, self.chain.height + 1)]
@@ -206,7 +230,8 @@ class World:
         self.orders.add(tx).verdict = Verdict("unknown", tx.id)
 
         def is_committed() -> bool:
-            for node in self.running():
+            # With a guest's votes, the chain can run although the network's own nodes have no quorum.
+            for node in self.live() or self.running():
                 answers = node.get("transactions", [{"transaction": tx.encoded.hex()}])
                 if answers and answers[0]["status"] == "pending":
                     node.get(f"transactions/{tx.id}?wait=1")
@@ -217,11 +242,11 @@ class World:
 
         wait(self.chain.at_stake, "a payment is committed", is_committed)
 
-    def has_caught_up(self) -> bool:
+    def has_caught_up(self, nodes: list[Node] | None = None) -> bool:
         height = self.chain.height
-        return all(node.ready_height() >= height for node in self.running() if not node.clock)
+        return all(node.ready_height() >= height for node in nodes or self.running() if not node.clock)
 
     def settle(self) -> None:
-        """Waits until the chain goes on, and all running nodes follow it."""
+        """Waits until the chain goes on, and all nodes that reach the validators follow it."""
         self.tick()
-        wait(self.chain.at_stake, "all running nodes follow the chain", self.has_caught_up)
+        wait(self.chain.at_stake, "all running nodes follow the chain", lambda: self.has_caught_up(self.live()))
