@@ -76,7 +76,7 @@ pub async fn certify(
 
 /// Collects the validators' signatures and shows them to peers, until the chain has begun.
 pub async fn relay(context: &FirstBlockContext<'_>) {
-    let height = context.id.genesis.base_height().next();
+    let height = context.id.genesis.base_height();
     let mut candidates = VecDeque::new();
     while context.chain.highest_certified() < height {
         for theirs in blocks_of_peers(context, height).await {
