@@ -17,7 +17,7 @@ const OPERATIONS_MAX = 2;
 
 /** Why a transaction changed nothing, by its error code. @type {Record<string, string>} */
 const REASONS = {
-  insufficient_balance: 'the balance is too low',
+  insufficient_balance: 'the balance was too low',
   balance_overflow: 'the receiver would have too much',
   space_exists: 'there is such a space already',
   space_not_found: 'there is no such space',
@@ -29,7 +29,7 @@ const REASONS = {
   not_a_validator: 'only validators may do this',
   already_approved: 'it had approved this before',
   unsound_change: 'the network could not continue with this change',
-  insufficient_for_deposit: 'the balance does not cover the deposit',
+  insufficient_for_deposit: 'the balance did not cover the deposit',
   too_many_changes: 'it has suggested too many changes',
   not_the_impersonator: 'the sender may not act as others',
   program_failed: 'the program failed',

@@ -55,7 +55,7 @@ test('transactions are sentences', () => {
   const pay = { kind: 'transfer', to: BOB, amount: 9000n };
   const put = { kind: 'put', space: 'notes', key: 'hello', key_hex: '68656c6c6f', value: 'world', value_hex: '' };
   assert.equal(say([pay]), 'alice sent 9,000 to bob');
-  assert.equal(say([pay], 'insufficient_balance'), 'alice could not send 9,000 to bob: the balance is too low');
+  assert.equal(say([pay], 'insufficient_balance'), 'alice could not send 9,000 to bob: the balance was too low');
   assert.equal(say([pay, pay, { ...pay, to: NODE }]), 'alice sent 27,000 to 2 accounts');
   assert.equal(
     say([{ kind: 'create_space', space: 'notes', writers: [] }, put]),
