@@ -4,7 +4,7 @@ import re
 import shutil
 import unittest
 
-from harness.program import binary, eventually, sandbox, stop, text_of
+from harness.program import binary, eventually, request, sandbox, stop, text_of
 from harness.runbooks import Section
 
 SENTRIES = Section("deploying.md#validators-behind-sentries")
@@ -20,7 +20,7 @@ class Sentries(unittest.TestCase):
     def setUp(self):
         self.program = self.enterContext(sandbox(binary()))
         first = self.program.reserve_ports()
-        names = (*VALIDATORS, *(f"{name}-sentry" for name in VALIDATORS), "api")
+        names = (*VALIDATORS, *(f"{name}-sentry" for name in VALIDATORS), "api", "lima", "lima-sentry")
         self.ports = {name: first + 2 * index for index, name in enumerate(names)}
 
     def address(self, name):
@@ -30,7 +30,7 @@ class Sentries(unittest.TestCase):
         line = re.sub(r" --http \S+", "", line)
         self.program(f"{line} --dir {name} --listen {self.address(name)} --http 127.0.0.1:{self.ports[name] + 1}")
 
-    def start(self, sentry_of):
+    def start(self, sentry_of, protocol=None):
         """Starts the validators, the sentries that `sentry_of` gives them, and an API node."""
         program, sentries = self.program, sorted(set(sentry_of.values()))
         for name, sentry in sentry_of.items():
@@ -39,6 +39,9 @@ class Sentries(unittest.TestCase):
         treasury = program("keys add treasury --dir api")["address"]
         program("keys add erin --dir api")
         program(f"genesis {' '.join(VALIDATORS)} --account treasury={treasury}=1000000 --yes")
+        if protocol:
+            for file in ("genesis.json", *(f"{name}/genesis.json" for name in VALIDATORS)):
+                program.write(file, program.read(file) | {"protocol_version": protocol})
         public = {f"192.0.2.{n + 1}:26000": self.address(sentries[n % len(sentries)]) for n in range(4)}
         for sentry in sentries:
             own = ",".join(self.address(name) for name in VALIDATORS if sentry_of[name] == sentry)
@@ -75,6 +78,9 @@ class Sentries(unittest.TestCase):
         for name in ("paris", "paris-sentry", "api"):
             for text in self.check(name):
                 self.assertIn("1 more validator may fail", text)
+        self.program("snapshot take --from treasury --dir api")
+        line = f"{arguments(SENTRIES, 'tintype verify roots')} --dir paris"
+        eventually("paris has all attestations", lambda: self.program(line))
         self.pay()
         processes.pop("bern-sentry").terminate()
         del processes["bern"]
@@ -102,6 +108,70 @@ class Sentries(unittest.TestCase):
         # From now on, no block is made without paris.
         stop(processes["rome"])
         self.pay()
+
+    def test_a_sentry_that_is_set_up_anew_gets_the_old_blocks(self):
+        program, processes = self.program, self.start({name: f"{name}-sentry" for name in VALIDATORS})
+        self.pay()
+        program("snapshot take --from treasury --dir api")
+        stop(processes["paris-sentry"])
+        for folder in (program.folder / "paris-sentry").iterdir():
+            if folder.is_dir():
+                shutil.rmtree(folder)
+        program.configure("paris-sentry", 'mode = "auto"', 'mode = "snapshot"')
+        program.start_node("paris-sentry")
+
+        def has_all_blocks():
+            status = program.status("paris-sentry")
+            return status["ready"] and status["origin"]["from"] == "snapshot" and status["earliest_block"] == 1
+
+        eventually("the sentry has every block", has_all_blocks)
+
+    def test_commands_combine_what_the_sentries_know(self):
+        program = self.program
+        self.start({name: f"{name}-sentry" for name in VALIDATORS}, protocol=10)
+        self.await_tolerance("paris", 1)
+        error = program("tx upgrade --dir paris --timeout 1", 3)["error"]
+        self.assertNotIn("newer binary", error["help"])
+        self.assertIn("for bern, oslo, rome, ask the validator or its sentry", error["help"])
+        add = re.search("`tintype (remote add .*?)`", error["help"])[1]
+        for name in VALIDATORS[1:]:
+            program(add.replace("bern", name).replace("URL", program.url(f"{name}-sentry")))
+        self.assertTrue(all(one["supports"] for one in program("query upgrade --dir paris")["validators"]))
+        self.assertEqual(program("tx upgrade --dir paris")["status"], "pending")
+        for name in ("rome", "oslo"):
+            program(f"tx upgrade --dir {name} --force")
+        eventually("the approvals have met", lambda: program("query upgrade --dir bern")["protocol"] > 10)
+
+    def test_only_an_open_api_of_a_sentry_shows_its_validator_and_is_reported(self):
+        program, processes = self.program, self.start({name: f"{name}-sentry" for name in VALIDATORS})
+        self.await_tolerance("paris-sentry", 1)
+        address = f"/tcp/{self.ports['paris']}"
+        for route in ("v1/peers", "v1/status", "v1/nodes", "v1/validators", "v1/upgrade", "metrics"):
+            code, text = request(f"{program.url('paris-sentry')}/{route}")
+            self.assertEqual(code, 200)
+            if route != "v1/peers":
+                self.assertNotIn(address, text)
+                self.assertNotIn(f":{self.ports['paris'] + 1}", text)
+        self.assertIn(b"address of the validator paris", program.execute("invite --dir paris").stderr)
+        self.assertEqual(program.execute("invite --dir paris-sentry").stderr, b"")
+
+        stop(processes["paris-sentry"])
+        # The node takes this address for an outer one, and yet no other host can reach it.
+        program.configure("paris-sentry", 'address = "127.0.0.1:', 'address = "[::ffff:127.0.0.1]:')
+        opened = program.start_node("paris-sentry")
+        [notice] = eventually("the sentry warns", lambda: program.status("paris-sentry")["notices"])
+        for text in self.check("paris-sentry"):
+            self.assertIn(notice, text)
+        stop(opened)
+        program.configure("paris-sentry", "[http]", "[http]\n" + re.search("`(.*?)`", notice)[1])
+        program.spawn("node --dir paris-sentry", "paris-sentry/node.log")
+
+        def knows_its_role():
+            return program("status --dir paris-sentry")["fault_tolerance"]
+
+        eventually("the sentry has a figure again", knows_its_role)
+        self.assertNotIn("/v1/peers", "".join(self.check("paris-sentry")))
+        self.assertEqual(request(f"http://127.0.0.1:{self.ports['paris-sentry'] + 1}/v1/peers")[0], 401)
 
     def test_a_sentry_that_two_validators_share_leaves_no_tolerance(self):
         sentry_of = {"paris": "paris-sentry", "rome": "rome-sentry", "oslo": "oslo-sentry", "bern": "oslo-sentry"}

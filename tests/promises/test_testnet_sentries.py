@@ -3,9 +3,9 @@
 import re
 import shutil
 import socket
-import tomllib
 import unittest
 
+import tomllib
 from harness.program import binary, eventually, fetch, sandbox
 
 
@@ -87,6 +87,20 @@ class TestnetWithSentries(unittest.TestCase):
         eventually("it has the old blocks", lambda: program.status("testnet/node0-sentry")["earliest_block"] == 1)
         self.assert_layout(validators, ["node4"])
         program("bench --seconds 1 --rate 20")
+
+    def test_changes_are_judged_by_what_all_nodes_see(self):
+        program = self.program
+        program.start_testnet("--sentries --protocol 10")
+        self.assertTrue(all(one["supports"] for one in program("query upgrade")["validators"]))
+        program("testnet stop node3-sentry")
+        program("testnet stop node3")
+        error = program("tx upgrade --timeout 1", 3)["error"]
+        self.assertNotIn("newer binary", error["help"])
+        program("testnet start node3-sentry")
+        program(re.search("`tintype (.*?)`", error["help"])[1])
+        advice = program("tx upgrade --node node0 --timeout 1", 3)["error"]["help"]
+        program(f"tx upgrade --node node0 --dry-run {re.search('add `(.*?)`', advice)[1]}")
+        self.assertEqual(program("tx upgrade")["status"], "committed")
 
     def test_a_mesh_stays_one_whatever_its_nodes_are_called(self):
         program = self.program

@@ -35,6 +35,7 @@ class Tour(unittest.TestCase):
 
     def test_the_readme_works_with_sentries(self):
         printed = paste(binary(), "bash", "README.md", "--sentries")
+        self.assertIn("1 more validator may fail", printed.split("+ tintype tx")[0])
         _, verified = printed.split("+ tintype verify roots")
         self.assertRegex(verified, r"(?m)^node4 .*agrees")
         self.assertRegex(verified, r"(?m)^node3-sentry .*agrees")

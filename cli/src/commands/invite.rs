@@ -86,6 +86,15 @@ fn peers(
         .into_iter()
         .find(|one| one.name == client.name());
     let config = member.map(|member| member.dir.config()).transpose()?;
+    let is_hidden = config.as_ref().is_some_and(|config| !config.p2p.discovery);
+    let mut validators = listed.nodes.iter().filter(|node| node.validator.is_some());
+    let is_alone = validators.all(|node| !node.connected || node.node_key == own.node_key());
+    if own.status.validator && is_hidden && is_alone {
+        context.out.note(&format!(
+            "warning: this invitation contains the address of the validator {}. If it is behind a sentry, run `tintype invite` for the sentry instead",
+            client.name()
+        ));
+    }
     let advertised = config
         .map(|config| config.p2p.advertise)
         .unwrap_or_default();

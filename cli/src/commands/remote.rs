@@ -6,7 +6,7 @@ use crate::{
     names::token_file::read_token,
     nodes::{
         KnownNode, REMOTE_TIMEOUT, context::Context, credentials, found::FoundNodes, local_nodes,
-        remotes,
+        remotes, token_advice::with_token_help,
     },
     output::table::{or_dash, short, table},
     testnet::{Testnet, create::make_dir, lock::lock_testnet},
@@ -187,7 +187,7 @@ fn ask(dir: &Path, client: &Client) -> Result<StatusDocument> {
                     .and_then(|one| one.listed.http);
                 return Err(match announced.filter(|url| url != client.url()) {
                     Some(url) => failure.help(format!("give --token-file, or the URL that it has announced, which needs no token: {url}")),
-                    None => failure,
+                    None => with_token_help(failure, client),
                 });
             }
             answer => return answer,

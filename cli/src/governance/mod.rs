@@ -2,5 +2,6 @@
 
 pub mod approvals;
 pub mod changes;
+pub mod support;
 pub mod upgrade;
 pub mod validator_name;

@@ -1,10 +1,10 @@
-//! What `tx upgrade` and `query upgrade` share: asks the nodes how far an upgrade is.
+//! Combines what the nodes know of the validators: their versions and approvals, and who runs.
 
 use super::changes::quorum_text;
 use crate::{
     failure::{Exit, Failure, Result},
     names::{Names, short_address},
-    nodes::context::Context,
+    nodes::{ask_all, context::Context},
 };
 use client::{
     Client,
@@ -12,38 +12,64 @@ use client::{
     paths,
 };
 use ledger::units::Power;
+use node::config::NodeDir;
 use std::time::Duration;
 
 /// How long one of several nodes may take to answer. It may be paused.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
+/// A node that follows the chain may be this far behind another that is asked at the same time.
+const LAG_BLOCKS_MAX: u64 = 5;
 
-/// Returns the node with the newest program and block, and what it knows. During an upgrade, other
-/// nodes may run programs that cannot answer.
+/// Returns the node with the newest program and block, and what it knows, with the versions that any
+/// node reports. A node knows only those of its peers, which behind a sentry is no other validator.
+/// During an upgrade, other nodes may run programs that cannot answer.
 pub fn best_informed(context: &Context) -> Result<(Client, Upgrade)> {
-    let answers = context
-        .clients()?
-        .into_iter()
-        .map(|client| ask(&client).map(|upgrade| (client, upgrade)));
-    let rank = |(_, upgrade): &(Client, Upgrade)| {
+    let clients = context.clients()?;
+    let answers = ask_all(&clients, ask);
+    let highest = answers.iter().flatten().map(|one| one.height).max();
+    let own = NodeDir::new(&context.dir).config().ok().map(|own| own.name);
+    let rank = |client: &Client, upgrade: &Upgrade| {
         let connected = upgrade.validators.iter().filter_map(|v| v.supports);
+        // The token of a remote may allow no approval.
+        let is_own = own.as_deref() == Some(client.name());
         (
             upgrade.protocol,
             upgrade.supports,
             connected.count(),
+            is_own && Some(upgrade.height.after(LAG_BLOCKS_MAX)) >= highest,
             upgrade.height,
         )
     };
-    let best = answers
-        .rev()
-        .max_by_key(|answer| answer.as_ref().ok().map(rank));
-    let none = || Failure::unreachable("no node is running");
-    let (client, mut upgrade) = best.ok_or_else(none)??;
+    let best = (clients.into_iter().zip(&answers).rev())
+        .max_by_key(|(client, answer)| answer.as_ref().ok().map(|one| rank(client, one)));
+    let (client, answer) = best.ok_or_else(|| Failure::unreachable("no node is running"))?;
+    let mut upgrade = answer.clone()?;
+    for other in answers.iter().flatten() {
+        add_versions(&mut upgrade, other);
+    }
     let names = Names::of(&context.dir);
     for validator in &mut upgrade.validators {
         validator.name = (validator.name.take()).or_else(|| names.name_of(&validator.address));
     }
     upgrade.validators.sort_by_key(name);
     Ok((client, upgrade))
+}
+
+/// Adds the validators' versions from another node's answer. If two answers differ, the lower counts.
+pub fn add_versions(upgrade: &mut Upgrade, other: &Upgrade) {
+    for validator in &mut upgrade.validators {
+        let reported = other
+            .validators
+            .iter()
+            .find(|v| v.address == validator.address);
+        if let Some(reported) = reported.filter(|_| other.chain_id == upgrade.chain_id)
+            && let Some(supports) = reported.supports
+            && validator.supports.is_none_or(|known| supports < known)
+        {
+            validator.supports = Some(supports);
+            validator.version.clone_from(&reported.version);
+        }
+    }
 }
 
 pub fn ask(client: &Client) -> Result<Upgrade> {

@@ -30,6 +30,8 @@ pub fn explain(context: &Context, failure: &mut Failure) {
         let advice = "`tintype status` shows how to repair it";
         add_help(failure, advice);
     }
+    // Outside a testnet, other commands may be meant for another host. Remotes are always stored here.
+    failure.help = context.with_dir(&failure.help, &["remote"]).into();
     let testnet = Testnet::at(&context.dir);
     let is_elsewhere = |node: &String| is_node_address(node) && !is_url_in(&testnet, node);
     if context.nodes.iter().any(is_elsewhere) {

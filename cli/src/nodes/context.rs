@@ -56,13 +56,17 @@ impl Context {
     /// Adds [`Self::dir_option`] to the commands that a text has in backticks. Without it, the advice
     /// `tintype testnet` would create a second testnet.
     pub fn advice(&self, text: &str) -> String {
+        self.with_dir(text, &SAME_FOLDER)
+    }
+
+    /// Like [`Self::advice`], for only these commands.
+    pub(super) fn with_dir(&self, text: &str, commands: &[&str]) -> String {
         let option = self.dir_option();
         let parts = text.split('`').map(|part| {
             let command = part
                 .strip_prefix("tintype ")
                 .and_then(|rest| rest.split(' ').next());
-            match command.is_some_and(|name| SAME_FOLDER.contains(&name)) && !part.contains("--dir")
-            {
+            match command.is_some_and(|name| commands.contains(&name)) && !part.contains("--dir") {
                 true => format!("{part}{option}"),
                 false => part.to_owned(),
             }

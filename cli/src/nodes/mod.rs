@@ -30,6 +30,7 @@ pub mod sender;
 pub mod status;
 #[cfg(test)]
 mod tests;
+pub(crate) mod token_advice;
 pub mod view;
 
 pub use choice::{best_client, none_answers};
@@ -93,7 +94,12 @@ impl KnownNode {
     }
 
     fn status(&self, client: &Client, limit: Duration) -> Result<StatusDocument> {
-        let answer = client.get_within(paths::STATUS, limit)?;
+        let answer = client
+            .get_within(paths::STATUS, limit)
+            .map_err(|error| match self {
+                Self::Remote(_) => token_advice::with_token_help(error.into(), client),
+                _ => error.into(),
+            })?;
         self.found()
             .map_or(Ok(()), |found| found.check_identity(&answer))?;
         Ok(answer)

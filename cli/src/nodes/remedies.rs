@@ -32,7 +32,7 @@ pub struct Advice {
     pub remedy: Remedy,
     /// The node that has the problem.
     pub node: String,
-    /// `node`, `signer` or `validators`: on whose hosts to act.
+    /// `node`, `signer` or `validators`: on whose hosts to act. `here` is the host of this command.
     #[serde(rename = "where")]
     pub host: &'static str,
     /// For a POSIX shell. `None` if the cause is outside of Tintype.
@@ -401,10 +401,10 @@ pub fn quoted_path(path: &Path) -> String {
     quoted(&path.components().collect::<PathBuf>().to_string_lossy())
 }
 
-fn quoted(word: &str) -> String {
+pub(super) fn quoted(word: &str) -> String {
     match word
         .chars()
-        .all(|c| c.is_ascii_alphanumeric() || "/._-".contains(c))
+        .all(|c| c.is_ascii_alphanumeric() || "/._-:".contains(c))
     {
         true => word.to_owned(),
         false => format!("'{}'", word.replace('\'', r"'\''")),

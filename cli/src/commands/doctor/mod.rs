@@ -31,6 +31,8 @@ use std::path::Path;
 const CLOCK_MIN_S: u64 = 1_735_689_600;
 /// With more nodes, the table only counts the checks that pass.
 const DETAILED_NODES_MAX: usize = 12;
+/// The name of a check that only repeats a node's notice, which is no failure.
+const NOTICE: &str = "notice";
 
 #[derive(Clone, Debug, Serialize)]
 struct Check {
@@ -107,6 +109,7 @@ pub fn run(context: &Context) -> Result {
             let mark = match (c.ok, &c.verdict) {
                 (false, _) => "FAILED",
                 (true, Some(verdict)) if !verdict.agrees() => "unknown",
+                (true, _) if c.what.ends_with(NOTICE) => NOTICE,
                 (true, _) => "ok",
             };
             let colon = if c.help.is_empty() { "" } else { ": " };
@@ -296,5 +299,7 @@ fn answer_checks(member: &Member, node: &NodeStatus) -> Vec<Check> {
         let verdict = tolerance_verdict(&node.absence, !node.validator);
         checks.push(Check::of(member, "fault tolerance", Ok(verdict)));
     }
+    let notices = node.notices.iter().cloned();
+    checks.extend(notices.map(|notice| Check::of(member, NOTICE, Ok(notice))));
     checks
 }

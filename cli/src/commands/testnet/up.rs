@@ -22,6 +22,7 @@ use crate::{
         create::{self, KeepArgs, MemoryArgs, Plan, create_successor},
         fork::{fork_origin_text, fork_plan},
         launch::{self, explorer_address},
+        layout::Layout,
         lock::LauncherLock,
         network_config, ports, process, twin,
     },
@@ -341,8 +342,16 @@ fn show_first_block(
     let testnet = context.testnet()?;
     first_block(poller, &testnet, limit, is_interrupted)?;
     let mut status = settle_unless(context.out, &testnet, &testnet.members()?, is_interrupted)?;
-    let is_done =
-        |status: &NetworkStatus| status.absence.fault_tolerance.is_some() || is_interrupted();
+    // Sentries report too low a figure until they have heard of each other's links.
+    let guarded = status.nodes.iter().filter(|node| node.validator).count() as u64;
+    let expected = match Layout::of(&testnet)?.has_sentries() {
+        true => guarded.saturating_sub(1) / 3,
+        false => 0,
+    };
+    let is_done = |status: &NetworkStatus| {
+        let figure = status.absence.fault_tolerance.as_ref();
+        figure.is_some_and(|figure| figure.spare_validators >= expected) || is_interrupted()
+    };
     if !context.out.is_json() && status.faults.is_empty() && !is_done(&status) {
         status = poller.poll_until(TOLERANCE_TIMEOUT, &is_done)?;
     }

@@ -6,7 +6,8 @@ use crate::{
     failure::{Exit, Failure, Result},
     governance::{
         approvals::{no_validator_key, not_a_validator},
-        upgrade::{ask, best_informed, has_approved, name, power_of, tally, unsupported},
+        support::check_support,
+        upgrade::{ask, best_informed, has_approved, power_of, tally, unsupported},
     },
     names::Names,
     nodes::{context::Context, sender::sender},
@@ -74,7 +75,7 @@ pub fn run(context: &Context, args: &TxArgs, version: u32, approver: Option<Secr
     let chain = sender(&client, context)?.chain();
     let keys = validator_keys(context, &before, approver)?;
     if !args.force {
-        check_support(&client, &before, version)?;
+        check_support(context, &before, version)?;
     }
     let last_valid = before
         .height
@@ -146,27 +147,6 @@ fn check_known(version: u32) -> Result {
         unsupported(format!("you asked for {error}"))
             .help("`tintype --version` lists the protocol versions that a binary supports")
     })
-}
-
-fn check_support(client: &Client, upgrade: &Upgrade, version: u32) -> Result {
-    let obstacle = |validator: &UpgradeValidator| match validator.supports {
-        Some(highest) if highest >= version => None,
-        Some(highest) => Some(format!("{} supports only {highest}", name(validator))),
-        None => Some(format!(
-            "{} is not connected to {}",
-            name(validator),
-            client.name()
-        )),
-    };
-    let obstacles: Vec<_> = upgrade.validators.iter().filter_map(obstacle).collect();
-    if obstacles.is_empty() {
-        return Ok(());
-    }
-    let message = format!(
-        "not all validators are known to support protocol {version}: {}",
-        obstacles.join(", ")
-    );
-    Err(unsupported(message).help("start them with a newer binary, and update client libraries first, too; with --force, they stop at the switch"))
 }
 
 fn validator_keys(

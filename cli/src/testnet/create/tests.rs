@@ -143,7 +143,7 @@ fn nodes_added_concurrently_get_distinct_names_and_ports() {
 #[test]
 fn an_interrupted_creation_is_started_again() {
     let (folder, testnet) = empty();
-    create_node(&testnet, &Config::named("node0"), &random_key()).unwrap();
+    create_node(&testnet, Config::named("node0"), &random_key()).unwrap();
     let failure = ensure(&testnet, &Plan::default()).unwrap_err();
     assert_eq!(
         failure.code, "genesis_missing",

@@ -35,6 +35,8 @@ pub(super) struct MissingLinks {
     pub since: BTreeMap<[Address; 2], Instant>,
     pub notice: Option<String>,
     pub spare: Option<SpareOverLinks>,
+    /// Whether this node is a sentry whose API shows its validator's address without a token.
+    pub exposes_validator: bool,
 }
 
 pub struct Directory {
