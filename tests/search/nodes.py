@@ -134,6 +134,10 @@ class Node:
         has_jumped = "fetching a newer snapshot" in (self.folder / "node.log").read_text(errors="replace")
         return self.was_repaired or has_jumped or bool(self.settings()["sync"]["backfill"])
 
+    def has_gap(self) -> bool:
+        """Whether it tells its operator that no peer has the blocks before its snapshot."""
+        return any("has a gap" in notice for notice in (self.get("status") or {}).get("notices", ()))
+
     def is_ready(self) -> bool:
         try:
             with HTTP.open(f"{self.url}/ready", timeout=PROBE_SECONDS):

@@ -238,6 +238,8 @@ def resync(world: World) -> None:
     if world.has_quorum(without=node):
         world.note(f"testnet resync {node.name}")
         succeed(world.program, "testnet", "resync", node.name, "--timeout", 100, "--dir", world.net.home)
+        notices = (node.get("status") or {}).get("notices", ())
+        expect("a gap" not in str(notices), Promise.HISTORY, f"{node.name} still wants its old blocks: {notices}")
 
 
 @step(1, lambda world: world.is_calm() and any(world.has_quorum(without=node) for node in world.net.nodes[1:]))

@@ -11,14 +11,14 @@ from operating import dismiss, limit_blocks, prunes
 from promises import Broken, Promise, expect
 from remedies import Operator
 from verdicts import judge_verdicts
-from world import TICKER, World, step
+from world import LAST_VALID, TICKER, World, step
 
 from tintype import Put, TakeSnapshot, Transfer
 
 CROWD = 4
 # A node that has just started gives its peers 5 s to offer its next block, and only then jumps.
 JUMP_SECONDS, HEAD_START_SECONDS = 7, 4
-HEAVY_BLOCKS, LAG_BLOCKS = 30, 10
+HEAVY_BLOCKS, LAG_BLOCKS = 15, 5
 # For so long, a node may be ready although its relay knows that both are behind.
 LAG_SECONDS = 4
 
@@ -66,7 +66,7 @@ def judge_history(world: World, node: Node, first: int, last: int) -> None:
         if status["earliest_block"] <= first:
             return bool(node.get(f"blocks/{first}"))
         can_fill = any(one.get(f"blocks/{status['earliest_block'] - 1}") for one in world.net.neighbours(node))
-        return not can_fill and any("block" in notice for notice in status.get("notices", ()))
+        return not can_fill and node.has_gap()
 
     try:
         wait(Promise.HISTORY, f"{node.name} has its blocks {first} to {last}", keeps_blocks, JUMP_SECONDS)
@@ -90,8 +90,26 @@ def set_up_anew(world: World) -> None:
     wipe(operator, relay)
     leave_behind(world)
     recover(operator, world.chain.height)
-    for node, status in statuses.items():
-        judge_history(world, node, max(world.first_block, status["earliest_block"]), status["height"])
+    kept = [(node, max(world.first_block, one["earliest_block"]), one["height"]) for node, one in statuses.items()]
+    for node, first, last in kept:
+        judge_history(world, node, first, last)
+    if any(node.has_gap() for node in behind) and world.random.random() < 0.5:
+        start_backfill(world, relay)
+        for node, first, last in kept:
+            judge_history(world, node, first, last)
+
+
+def start_backfill(world: World, relay: Node) -> None:
+    """Follows the notice about a gap, and waits until the relay has the blocks that its peers keep."""
+    world.note(f"{relay.name} restarts with backfill")
+    world.net.end(relay, "stop")
+    file = relay.folder / "tintype.toml"
+    file.write_text(file.read_text().replace("backfill = false", "backfill = true"))
+    world.net.start(relay)
+    world.settle()
+    keepers = [node for node in world.net.neighbours(relay) if not prunes(node) and not prunes(relay)]
+    first = max(world.first_block, min(map(world.first_block_of, keepers), default=LAST_VALID))
+    wait(Promise.HISTORY, f"{relay.name} has block {first}", lambda: world.first_block_of(relay) <= first)
 
 
 def follow(world: World, guest: Node) -> None:
@@ -115,7 +133,7 @@ def expect_no_jump(world: World, guest: Node, relay: Node, line: str, height: in
         time.sleep(0.2)
 
 
-@step(0.6, World.is_calm)
+@step(0.4, World.is_calm)
 def trust_a_block(world: World) -> None:
     """A new or returning guest names a block, and gets a peer that has started from a later snapshot."""
     random, net, gateways = world.random, world.net, world.net.gateways()
@@ -151,7 +169,7 @@ def trust_a_block(world: World) -> None:
         net.end(node, "kill")
 
 
-@step(0.5, lambda world: world.is_calm() and world.net.is_testnet)
+@step(0.3, lambda world: world.is_calm() and world.net.is_testnet)
 def lag_behind_relay(world: World) -> None:
     """A guest's only peer catches up over a slow link."""
     net = world.net
@@ -164,7 +182,7 @@ def lag_behind_relay(world: World) -> None:
         follow(world, node)
     net.end(relay, "kill")
     for _ in range(HEAVY_BLOCKS):
-        world.tick(Put("nowhere", b"a", world.random.randbytes(30_000)))
+        world.tick(Put("nowhere", b"a", world.random.randbytes(60_000)))
     inject(world, "link", "--rate", "800kbit")
     net.start(relay)
     behind, since = world.chain.height - LAG_BLOCKS, time.monotonic()
@@ -185,7 +203,7 @@ def lag_behind_relay(world: World) -> None:
         net.end(node, "kill")
 
 
-@step(0.3, World.is_calm)
+@step(0.2, World.is_calm)
 def crowd_a_relay(world: World) -> None:
     """One node gets more peers than it forwards gossip to. A validator may diverge meanwhile."""
     relay = world.random.choice(world.net.gateways())

@@ -45,8 +45,9 @@ class Knowledge:
         return node in self.diverged and any(other in self.live for other in self.world.net.neighbours(node))
 
     def is_true(self, node: Node, problem: str) -> bool:
+        diverged = (label for one in self.diverged for label in (one.name, one.key.address_bech32))
         causes = {
-            "has signed another state root": any(f" {one.name} " in problem for one in self.diverged),
+            "has signed another state root": any(f" {label} " in problem for label in diverged),
             "this node has diverged": node in self.diverged,
             "clock": self.has_wrong_clock,
             "cannot follow the chain": node not in self.live,
