@@ -1,9 +1,12 @@
 """A private network keeps strangers out, and tokens keep the API closed."""
 
 import base64
+import re
 import threading
 import urllib.request
+from dataclasses import replace
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
 
 from harness.program import HTTP, eventually, fetch, request, stop, text_of
 from harness.scene import Scene, hurry
@@ -137,6 +140,25 @@ class Tokens(Scene):
             program(f"query account bob --node {self.url}", 3)["error"]["code"],
             "unauthorized",
         )
+
+    def test_the_advice_for_a_forgotten_token_works(self):
+        program = self.program
+        (program.folder / "lost.token").write_text(text_of(program, "token add lost --scope read"))
+        program(f"remote add rome {self.url} --token-file lost.token --dir desk")
+        program("token remove lost")
+        program.env["TOKEN_FILE"] = "new.token"
+        self.addCleanup(program.env.pop, "TOKEN_FILE")
+        refused = program("status --dir desk", 5)
+        [remedy] = refused["remedies"]
+        create = re.search("`tintype (.*) > FILE`", remedy["action"])[1]
+        (program.folder / "new.token").write_text(text_of(program, create.replace("NAME", "desk")))
+        self.addCleanup(program, "token remove desk")
+        shell = replace(program, binary=Path("sh"))
+        done = shell.execute("-e", input=remedy["command"].replace("tintype", str(program.binary), 1).encode())
+        self.assertEqual(done.returncode, 0, done.stderr)
+        program("status --ready --wait 60 --dir desk")
+        # The help of other commands is the same.
+        self.assertIn(f"`tintype remote add rome {self.url} --token-file FILE --dir desk`", refused["error"]["help"])
 
     def test_a_remote_keeps_a_token_and_a_password_to_itself(self):
         program, node, seen = self.program, self.url, []

@@ -128,7 +128,7 @@ class Sentries(unittest.TestCase):
 
     def test_commands_combine_what_the_sentries_know(self):
         program = self.program
-        self.start({name: f"{name}-sentry" for name in VALIDATORS}, protocol=10)
+        processes = self.start({name: f"{name}-sentry" for name in VALIDATORS}, protocol=10)
         self.await_tolerance("paris", 1)
         error = program("tx upgrade --dir paris --timeout 1", 3)["error"]
         self.assertNotIn("newer binary", error["help"])
@@ -141,6 +141,18 @@ class Sentries(unittest.TestCase):
         for name in ("rome", "oslo"):
             program(f"tx upgrade --dir {name} --force")
         eventually("the approvals have met", lambda: program("query upgrade --dir bern")["protocol"] > 10)
+
+        # With power 3 of 7, the chain depends on lima.
+        changes = {"paris": "lima", "10.0.0.2:26000": self.address("lima-sentry")}
+        self.init("lima", arguments(SENTRIES, "tintype init --name paris ", changes) + " --genesis genesis.json")
+        peers = f"{self.address('lima')},{self.address('api')}"
+        self.init("lima-sentry", f"init --no-discovery --genesis genesis.json --peer {peers}")
+        processes |= {name: program.start_node(name) for name in ("lima-sentry", "lima")}
+        program("status --ready --wait 60 --dir lima")
+        line = f"tx validator add {program.status('lima')['public_key']} --power 3 --dry-run --yes --dir paris"
+        self.assertIn("`tintype remote add NAME URL", program(line, 3)["error"]["help"])
+        program(f"remote add lima {program.url('lima-sentry')} --dir paris")
+        program(line)
 
     def test_only_an_open_api_of_a_sentry_shows_its_validator_and_is_reported(self):
         program, processes = self.program, self.start({name: f"{name}-sentry" for name in VALIDATORS})

@@ -93,6 +93,7 @@ class TestnetWithSentries(unittest.TestCase):
         program.start_testnet("--sentries --protocol 10")
         self.assertTrue(all(one["supports"] for one in program("query upgrade")["validators"]))
         program("testnet stop node3-sentry")
+        self.assertEqual(program("tx validator remove node0 --dry-run", 3)["error"]["code"], "no_quorum")
         program("testnet stop node3")
         error = program("tx upgrade --timeout 1", 3)["error"]
         self.assertNotIn("newer binary", error["help"])

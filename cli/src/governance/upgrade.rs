@@ -11,7 +11,7 @@ use client::{
     api::{Upgrade, UpgradeValidator},
     paths,
 };
-use ledger::units::Power;
+use ledger::{hash::Address, units::Power};
 use node::config::NodeDir;
 use std::time::Duration;
 
@@ -70,6 +70,22 @@ pub fn add_versions(upgrade: &mut Upgrade, other: &Upgrade) {
             validator.version.clone_from(&reported.version);
         }
     }
+}
+
+/// The nodes that follow the chain of `asked`, as far as any known node sees. The word of a node that
+/// lags or has no peer does not count.
+pub fn seen_following(context: &Context, asked: &Client) -> Vec<Address> {
+    let Ok(own) = ask(asked) else {
+        return Vec::new();
+    };
+    let answers = ask_all(&context.clients().unwrap_or_default(), ask);
+    let is_current = |other: &Upgrade| {
+        other.chain_id == own.chain_id
+            && other.height.after(LAG_BLOCKS_MAX) >= own.height
+            && other.connected.len() > 1
+    };
+    let current = answers.into_iter().flatten().filter(is_current);
+    current.flat_map(|other| other.following).collect()
 }
 
 pub fn ask(client: &Client) -> Result<Upgrade> {

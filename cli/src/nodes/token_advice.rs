@@ -1,9 +1,18 @@
 //! Says how to get a new token for a node on another host that refuses this one's requests.
 
-use super::remedies::quoted;
+use super::{
+    KnownNode,
+    remedies::{Advice, quoted, quoted_path},
+};
 use crate::failure::Failure;
-use client::{Client, is_node_address};
+use client::{
+    Client,
+    api::{Remedy, RemedyKind},
+    is_node_address,
+};
+use std::path::Path;
 
+const NEW_TOKEN: &str = "\"${TOKEN_FILE:?}\"";
 const ADD_TOKEN: &str = "tintype token add NAME --scope send > FILE";
 
 /// The help for a remote that refuses its stored token, which `TINTYPE_TOKEN` does not replace.
@@ -18,4 +27,37 @@ pub fn with_token_help(failure: Failure, remote: &Client) -> Failure {
     failure.help(format!(
         "run `{ADD_TOKEN}` on the node's host, and then `tintype remote add {name} {url} --token-file FILE` here"
     ))
+}
+
+impl Advice {
+    /// For a node on another host that answers, but refuses this host's token or key. `dir` is the
+    /// folder that knows the node.
+    pub(super) fn new_token(known: &KnownNode, name: &str, dir: &Path) -> Self {
+        let (command, then) = match known {
+            KnownNode::Remote(client) if !is_node_address(client.name()) => {
+                let (name, url) = (quoted(client.name()), quoted(client.url()));
+                let options = format!("--token-file {NEW_TOKEN} --dir {}", quoted_path(dir));
+                let command = format!("tintype remote add {name} {url} {options}");
+                (Some(command), "copy that file to this host")
+            }
+            KnownNode::Remote(_) => (None, "set TINTYPE_TOKEN to that token on this host"),
+            _ => (
+                None,
+                "store that token here with `tintype remote add NAME URL --token-file FILE`",
+            ),
+        };
+        let mut remedy = Remedy::from(RemedyKind::FixFiles);
+        remedy.action = format!(
+            "The node runs, but refuses this host. Unless the error names another cause, run `{ADD_TOKEN}` on the node's host, and {then}"
+        );
+        Self {
+            remedy,
+            node: name.to_owned(),
+            host: "here",
+            how: command
+                .as_ref()
+                .map(|_| "run here, with TOKEN_FILE set to that file".into()),
+            command,
+        }
+    }
 }

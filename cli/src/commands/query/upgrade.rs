@@ -1,11 +1,11 @@
 //! `tintype query upgrade`: the protocol version in force, who runs what, and who has approved.
 //!
-//! A certified header proves the version. The rest is in no block, so it is the node's word.
+//! A certified header proves the version. The rest is in no block, so it is the nodes' word.
 
 use super::QueryArgs;
 use crate::{
     failure::{Failure, Result},
-    governance::upgrade::{best_informed, has_approved, name, tally},
+    governance::upgrade::{add_versions, best_informed, has_approved, name, tally},
     nodes::{context::Context, proofs::verification_text},
     output::table::{fields, grouped, or_dash, table},
 };
@@ -29,10 +29,12 @@ pub fn show_upgrade(context: &Context, args: &QueryArgs) -> Result {
         selection.wait_for(Height(height))?;
         client = selection.readers()?.next().unwrap_or(client);
         let nodes = vec![client.url().to_owned()];
-        (_, upgrade) = best_informed(&Context {
+        let (_, mut later) = best_informed(&Context {
             nodes,
             ..context.clone()
         })?;
+        add_versions(&mut later, &upgrade);
+        upgrade = later;
     }
     let client = client.with_min_height(args.min_height.map(Height));
     let checker = args.checker(context, &client)?;
@@ -48,7 +50,7 @@ pub fn show_upgrade(context: &Context, args: &QueryArgs) -> Result {
     document["verified"] = verified.into();
     context.out.result(&document, || {
         let verdict = match verified {
-            true => format!("the protocol; the rest is the word of {}", client.name()),
+            true => "the protocol; the rest is the word of the nodes that answered".into(),
             false => verification_text(&checker, false),
         };
         let head = fields(&[
@@ -58,13 +60,19 @@ pub fn show_upgrade(context: &Context, args: &QueryArgs) -> Result {
             ("verified", verdict),
         ]);
         let rows: Vec<_> = upgrade.validators.iter().map(row).collect();
-        head + "\n"
-            + &table(
-                &["VALIDATOR", "POWER", "PROGRAM", "SUPPORTS", "APPROVED"],
-                &rows,
-            )
+        let heads = ["VALIDATOR", "POWER", "PROGRAM", "SUPPORTS", "APPROVED"];
+        head + "\n" + &table(&heads, &rows) + unknown_text(&upgrade)
     });
     Ok(())
+}
+
+fn unknown_text(upgrade: &Upgrade) -> &'static str {
+    match upgrade.validators.iter().all(|v| v.supports.is_some()) {
+        true => "",
+        false => {
+            "\nunknown: the validator is stopped, or neither it nor one of its peers was asked. Ask it or its sentry with --node\n"
+        }
+    }
 }
 
 fn progress(upgrade: &Upgrade) -> String {
@@ -89,7 +97,7 @@ fn row(validator: &UpgradeValidator) -> Vec<String> {
         validator
             .version
             .clone()
-            .unwrap_or_else(|| "not connected".into()),
+            .unwrap_or_else(|| "unknown".into()),
         or_dash(validator.supports),
         or_dash(validator.approved.then(|| approvals.join(", "))),
     ]

@@ -334,7 +334,7 @@ impl Poller {
             let node = &nodes[index];
             let commits = node.assumes_stall() && quorum_commits(node, nodes, &further);
             nodes[index].set_verdict(&comparison.nodes[index]);
-            nodes[index].diagnose(&known[index], folder, commits);
+            nodes[index].diagnose(&known[index], &self.dir, folder, commits);
         }
     }
 

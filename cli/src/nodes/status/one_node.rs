@@ -218,9 +218,15 @@ impl NodeStatus {
     pub(super) fn diagnose(
         &mut self,
         known: &KnownNode,
+        dir: &Path,
         folder: Vec<FolderFault>,
         quorum_commits: bool,
     ) {
+        let is_refused = |failure: &Failure| failure.code == "unauthorized";
+        if known.member().is_none() && self.failure.as_ref().is_some_and(is_refused) {
+            self.remedies = vec![Advice::new_token(known, &self.name, dir)];
+            return;
+        }
         let place = NodePlace::of_known(known);
         let diagnosis = diagnose(&Facts {
             folder,

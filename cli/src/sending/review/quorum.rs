@@ -1,12 +1,12 @@
 //! Refuses a change of the validators after which those that run would lack a quorum.
 //!
-//! A local node runs if it answers. Another one runs if it is a peer of the node that is asked and
-//! has recent blocks and is not absent, or else if it signs or proposes one of the next blocks.
+//! A local node runs if it answers and has a peer. Another one runs if it is a known node or the peer
+//! of one, has recent blocks and is not absent, or else if it signs or proposes one of the next blocks.
 
 use super::Review;
 use crate::{
     failure::{Exit, Failure, Result},
-    governance::changes::validator_sets,
+    governance::{changes::validator_sets, upgrade::seen_following},
     nodes::running_client,
     output::table::grouped,
 };
@@ -39,8 +39,12 @@ pub fn check(review: &Review<'_>, changes: &[(Address, Power)]) -> Result {
         return Ok(());
     }
     let local = local_nodes(review, &after);
-    let deadline = review.client.within(WATCH_TIMEOUT).deadline();
     let mut running = BTreeSet::new();
+    // A validator behind a sentry is no peer of the node that is asked.
+    if after.keys().any(|node| !local.contains_key(node)) {
+        running.extend(seen_following(review.context, review.client));
+    }
+    let deadline = review.client.within(WATCH_TIMEOUT).deadline();
     let mut first_height = None;
     loop {
         match review.get::<api::Upgrade>(paths::UPGRADE) {
@@ -82,7 +86,7 @@ pub fn check(review: &Review<'_>, changes: &[(Address, Power)]) -> Result {
                 review.typed.names.list(&absent)
             );
             return Err(Failure::new(Exit::Refused, "no_quorum", message)
-                .help("start them first, with their signers, and wait until they are synced; after --force, only they or a restore can resume the chain"));
+                .help("start them first, with their signers and sentries, and wait until they are synced; if one runs behind a sentry on another host, add it or its sentry with `tintype remote add NAME URL`; after --force, only they or a restore can resume the chain"));
         }
         std::thread::sleep(POLL_INTERVAL);
     }
@@ -101,7 +105,8 @@ fn warn_of_absent_newcomers(
     }
 }
 
-/// Whether each of the validators with a folder here can vote.
+/// Whether each of the validators with a folder here can vote. One without a peer is left out: its
+/// sentry may be down.
 fn local_nodes(
     review: &Review<'_>,
     validators: &BTreeMap<Address, Power>,
@@ -114,22 +119,19 @@ fn local_nodes(
     }
     let nodes = members.iter().zip(clients).filter_map(|(member, client)| {
         let address = member.dir.validator_key().ok()?.address();
-        let can_vote = || {
-            let ask = |client: client::Client| client.get_within(paths::STATUS, PROBE_TIMEOUT).ok();
-            client
-                .and_then(ask)
-                .is_some_and(|answer: api::StatusDocument| {
-                    let can_sign =
-                        |signer: api::SignerStatus| matches!(&*signer.state, "active" | "spare");
-                    let status = answer.status;
-                    status.spaces.is_empty()
-                        && status.alarm.is_none()
-                        && answer.signer.is_none_or(can_sign)
-                })
+        validators.get(&address)?;
+        let ask = |client: client::Client| client.get_within(paths::STATUS, PROBE_TIMEOUT).ok();
+        let Some::<api::StatusDocument>(answer) = client.and_then(ask) else {
+            return Some((address, false));
         };
-        validators
-            .contains_key(&address)
-            .then(|| (address, can_vote()))
+        let can_sign = |signer: api::SignerStatus| matches!(&*signer.state, "active" | "spare");
+        let status = answer.status;
+        let can_vote = status.spaces.is_empty()
+            && status.alarm.is_none()
+            && answer.signer.is_none_or(can_sign);
+        // A private chain may admit a node only with this change.
+        let is_cut_off = status.peers == 0 && (status.validator || !answer.private);
+        (!can_vote || !is_cut_off).then_some((address, can_vote))
     });
     nodes.collect()
 }
