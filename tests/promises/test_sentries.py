@@ -185,6 +185,25 @@ class Sentries(unittest.TestCase):
         self.assertNotIn("/v1/peers", "".join(self.check("paris-sentry")))
         self.assertEqual(request(f"http://127.0.0.1:{self.ports['paris-sentry'] + 1}/v1/peers")[0], 401)
 
+    def test_a_chain_that_is_restored_on_separate_hosts_begins_behind_its_sentries(self):
+        program, names = self.program, ("paris", "rome")
+        program.start_testnet("--validators 2")
+        program("snapshot take")
+        program("testnet down")
+        keys = [one["public_key"] for one in program.read("testnet/genesis.json")["validators"]]
+        validators = " ".join(f"--validator {name}={key}" for name, key in zip(names, keys, strict=True))
+        sentries = ",".join(self.address(f"{name}-sentry") for name in names)
+        for index, name in enumerate(names):
+            key = shutil.copy(program.folder / f"testnet/node{index}/key", program.folder / f"{name}.key")
+            peers = f"--no-discovery --peer {self.address(f'{name}-sentry')}"
+            self.init(name, f"restore testnet --label again {validators} --key {key} {peers}")
+            peers = f"--no-discovery --peer {self.address(name)},{sentries}"
+            self.init(f"{name}-sentry", f"init --genesis {name}/genesis.json {peers}")
+            program.start_node(name)
+            program.start_node(f"{name}-sentry")
+        for name in names:
+            eventually(f"{name}'s sentry is ready", lambda name=name: program.status(f"{name}-sentry")["ready"])
+
     def test_a_sentry_that_two_validators_share_leaves_no_tolerance(self):
         sentry_of = {"paris": "paris-sentry", "rome": "rome-sentry", "oslo": "oslo-sentry", "bern": "oslo-sentry"}
         for name in self.start(sentry_of):

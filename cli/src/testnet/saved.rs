@@ -28,7 +28,7 @@ use ledger::{
 };
 use node::{
     config::{LoadMark, NodeDir, is_name},
-    versions,
+    earlier_logs, versions,
 };
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use serde::{Deserialize, Serialize};
@@ -232,6 +232,10 @@ pub fn replace(testnet: &Testnet, members: &[Member]) -> Result {
                 volume::move_to(from, &to)?;
             }
         }
+        for abandoned in earlier_logs::folders(&member.dir.ledger()) {
+            remove(&abandoned)?;
+        }
+        copy_earlier_logs(&copy, &member.dir)?;
         // This node joined after the save, so it has signed nothing on the loaded chain. Without a
         // write-ahead log it would skip some heights, which stops a chain that needs its vote.
         if is_newer {
@@ -318,6 +322,14 @@ fn header_at(log: &LogReader, height: Height) -> Option<Header> {
 fn copy_data(from: &NodeDir, to: &NodeDir) -> Result {
     for (from, to) in data(from).iter().zip(data(to)) {
         copy(from, &to).map_err(|e| Failure::io("cannot copy", from, &e))?;
+    }
+    copy_earlier_logs(from, to)
+}
+
+fn copy_earlier_logs(from: &NodeDir, to: &NodeDir) -> Result {
+    for log in earlier_logs::folders(&from.ledger()) {
+        let target = volume::aside_path(&to.ledger(), "set-aside")?;
+        copy(&log, &target).map_err(|e| Failure::io("cannot copy", &log, &e))?;
     }
     Ok(())
 }
