@@ -40,6 +40,11 @@ class Knowledge:
         self.has_wrong_clock = any(node.clock for node in nodes)
         # The validators whose attestations reach every live node.
         self.heard = [node for node in self.validators if node in self.live or self._has_diverged_in_reach(node)]
+        # After a restore, a node's settings, its folder and the genesis can each give it another name.
+        in_genesis = {one["public_key"]: one["name"] for one in world.net.genesis["validators"]}
+        self.named = {node.settings()["name"]: node for node in nodes}
+        self.named |= {in_genesis.get(node.key.public_key): node for node in nodes}
+        self.named |= {name: node for node in nodes for name in (node.name, node.url, node.key.public_key)}
 
     def _has_diverged_in_reach(self, node: Node) -> bool:
         return node in self.diverged and any(other in self.live for other in self.world.net.neighbours(node))
@@ -111,9 +116,8 @@ class Knowledge:
         shown = f"`{' '.join(map(str, words))}`".replace(f"{self.world.program.folder}/", "")
         verdicts: dict[Node, Any] = {}
         for entry in (entry for part in ("nodes", "left_out", "others") for entry in report.get(part, ())):
-            for node in self.world.net.nodes:
-                if entry.get("node_key") == node.key.public_key or entry["name"] in (node.name, node.url):
-                    verdicts[node] = entry["verdict"]
+            if node := self.named.get(entry.get("node_key") or entry["name"]):
+                verdicts[node] = entry["verdict"]
         for node, verdict in verdicts.items():
             yield from (f"{shown}: {fault}" for fault in self.faults_of_verdict(node, verdict, selected))
 
