@@ -4,7 +4,10 @@
 //! among these commands, but cannot put words into one.
 
 use super::{KnownNode, folder::FolderChecks};
-use crate::{failure::Failure, testnet::Testnet};
+use crate::{
+    failure::Failure,
+    testnet::{Testnet, layout::Layout},
+};
 use client::api::{Remedy, RemedyKind as Kind, RemedyValidator};
 use ledger::store::volume;
 use node::{
@@ -273,10 +276,13 @@ impl NodePlace {
         Some(match self {
             Self::Testnet(home, _) => {
                 let ((restore, old), count) = (begin(home, false)?, validators.len());
-                let members = Testnet::at(home).members().ok()?;
+                let testnet = Testnet::at(home);
+                let members = testnet.members().ok()?;
+                let has_sentries = Layout::of(&testnet).is_ok_and(|layout| layout.has_sentries());
+                let layout = if has_sentries { " --sentries" } else { "" };
                 let sources = sources(members.iter().map(|member| &member.dir));
                 format!(
-                    "tintype testnet down --dir {old} && {restore} {sources} --validators {count}"
+                    "tintype testnet down --dir {old} && {restore} {sources} --validators {count}{layout}"
                 )
             }
             Self::Folder(dir) => {
