@@ -1,5 +1,6 @@
 """Steps that keep copies of a chain, and that return to one: `save` and `load`, and forks."""
 
+import shutil
 from copy import copy
 from dataclasses import replace
 
@@ -66,6 +67,8 @@ def load(world: World) -> None:
         net.nodes += outside
         for node in outside:
             dismiss(world, node)
+            # After a rollback, validators do sign heights again, and this node has seen both branches.
+            shutil.rmtree(node.folder / "evidence", ignore_errors=True)
     complete_layout(world)
 
 
