@@ -75,8 +75,11 @@ class TrustedBlock(Line):
     def test_a_returning_node_jumps_only_over_the_right_block_and_records_the_check(self):
         self.start("relay", self.wrong)
         self.assert_waits_for_trusted_block()
+        self.assertEqual(self.program.status("relay")["remedies"][0]["kind"], "fix_files")
 
-        # The relay knows that it is behind, and the node that depends on it must learn that.
+        # The relay knows that it is behind, and the node that depends on it must learn that, even
+        # if its blocks would be recent enough for an idle chain.
+        self.program.configure("end", "idle_block_interval_ms = 30", "idle_block_interval_ms = 600000")
         self.start("end")
         answers = set()
 

@@ -5,6 +5,8 @@ import re
 from harness.program import eventually, text_of
 from harness.scene import Network, Scene, hurry
 
+from tintype import TakeSnapshot
+
 VALIDATORS = ("a", "b", "c", "d")
 INTERVAL = 20
 API_NODES = tuple(f"api{number}" for number in range(6))
@@ -48,7 +50,11 @@ class BehindRelays(Scene):
         program(f"remote add edge {program.url('edge')} --dir desk")
         eventually("all validators agree", lambda: program.run("verify roots --strict --dir desk")[0] == 0)
 
+        program(f"verify roots --strict --height {snapshot} --dir desk")
+
         net.kill("d")
+        program.reach("edge", net.commit("a", net.sign("a", TakeSnapshot())))
+        self.assert_fails("verify roots --strict --dir desk", 4, "not_compared")
         program.reach("edge", net.height("hub") + 2 * INTERVAL + 5)
         self.assertIsNone(program.status("edge")["absent_validators"], "no report must help")
         for command in ("verify roots", "status"):

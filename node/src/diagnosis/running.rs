@@ -54,8 +54,9 @@ impl Diagnosis {
             self.advise(Kind::SwitchKey);
         } else if network.is_shut_out() {
             self.advise(Kind::AddMember);
-        } else if obstacle.is_some() {
-            if network.undialable.is_some() {
+        } else if let Some(why) = &obstacle {
+            // A reason that names this option needs another trusted block.
+            if network.undialable.is_some() || why.contains("--trust") {
                 self.advise(Kind::FixFiles);
             }
             self.advise(Kind::Reconnect);

@@ -45,8 +45,12 @@ pub(super) fn attested_roots(
 }
 
 /// The last snapshot height that every running validator has attested when the chain is at `height`.
-/// Returns `None` if no source lists its snapshots.
-pub(super) fn due_height(height: Height, sources: &[&AnsweringNode]) -> Option<Height> {
+/// Returns `None` if no source lists its snapshots. Those up to `required` are due at once.
+pub(super) fn due_height(
+    height: Height,
+    required: Height,
+    sources: &[&AnsweringNode],
+) -> Option<Height> {
     let sources = &sources[..sources.len().min(SOURCES_MAX)];
     // Each snapshot of the whole chain has a picture. A node's own list also has local snapshots.
     let answers = ask_all(sources, |source| {
@@ -54,18 +58,18 @@ pub(super) fn due_height(height: Height, sources: &[&AnsweringNode]) -> Option<H
             .client
             .get_within::<PictureList>(paths::PICTURES, source.limit)
         {
-            Ok(list) => Some(last_due(list.pictures.heights(), height)),
+            Ok(list) => Some(last_due(list.pictures.heights(), height, required)),
             Err(error) => (error.code == "not_found").then_some(Height::GENESIS),
         }
     });
     answers.into_iter().flatten().max()
 }
 
-fn last_due(snapshots: impl Iterator<Item = Height>, height: Height) -> Height {
+fn last_due(snapshots: impl Iterator<Item = Height>, height: Height, required: Height) -> Height {
     let mut taken = BTreeSet::from_iter(snapshots.filter(|at| *at <= height));
     let newest = taken
         .pop_last()
-        .filter(|at| at.after(ARRIVAL_BLOCKS) <= height);
+        .filter(|at| *at <= required || at.after(ARRIVAL_BLOCKS) <= height);
     newest.or_else(|| taken.pop_last()).unwrap_or_default()
 }
 
@@ -99,7 +103,14 @@ mod tests {
     fn a_snapshot_is_due_after_some_blocks_or_with_the_next_one() {
         let snapshots = [100, 200, 203].map(Height);
         for (height, due) in [(109, 0), (110, 100), (202, 100), (203, 200), (213, 203)] {
-            assert_eq!(last_due(snapshots.into_iter(), Height(height)), Height(due));
+            assert_eq!(
+                last_due(snapshots.into_iter(), Height(height), Height::GENESIS),
+                Height(due)
+            );
         }
+        assert_eq!(
+            last_due(snapshots.into_iter(), Height(100), Height(100)),
+            Height(100)
+        );
     }
 }

@@ -85,6 +85,8 @@ pub struct ComparisonOptions<'a> {
     pub prefers_common_height: bool,
     /// Whether to add the validators that are not among the nodes.
     pub adds_validators: bool,
+    /// The attestations of the snapshots up to this height get no more time to arrive.
+    pub attested_up_to: Height,
 }
 
 /// A verdict with its age or its explanation, as commands print it.

@@ -216,7 +216,9 @@ impl<'a> Survey<'a> {
         let sources = self.sources(height);
         let attested = hidden::attested_roots(&wanted, height, &sources);
         let due = match self.options.height {
-            None if !attested.is_empty() => hidden::due_height(height, &sources),
+            None if !attested.is_empty() => {
+                hidden::due_height(height, self.options.attested_up_to, &sources)
+            }
             only => only,
         };
         for (at, key) in keys.into_iter().enumerate() {

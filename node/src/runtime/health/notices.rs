@@ -56,8 +56,8 @@ impl Health<'_> {
         }
         Some(format!(
             "this node has a gap in its history, and serves no blocks before {first}: no peer has \
-             blocks {} to {last}. Restart a peer with --backfill, or add one that has them to \
-             `p2p.peers`. To give up the older blocks instead, delete {}",
+             blocks {} to {last}. Restart a peer with --backfill or `sync.backfill`, or add one \
+             that has them to `p2p.peers`. To give up the older blocks instead, delete {}",
             after_earlier.min(last),
             chain.earlier_logs.names().join(" and ")
         ))

@@ -18,9 +18,12 @@ use std::{convert::Infallible, sync::atomic::Ordering, time::Duration};
 
 /// The height in a [`Request::Light`] that asks for that header.
 pub const HIGHEST_KNOWN: Height = Height(u64::MAX);
-/// A block looks old after this time, plus the pause of an idle chain.
+/// A block looks old after this time. A long pause of an idle chain is no excuse, because the chain
+/// may be busy.
 const AGE_MAX: Duration = Duration::from_secs(2);
 const ASK_EVERY: Duration = Duration::from_millis(500);
+/// While its height stays the same, a node asks only in each such round.
+const ROUNDS_PER_REPEAT: usize = 10;
 const PEERS_PER_ROUND: usize = 2;
 /// In the first round, a relay may not have heard from its own relay yet.
 const ROUNDS_UNTIL_READY: usize = 2;
@@ -31,28 +34,33 @@ impl Services {
     /// Whether the last block looks old, and the peers have not yet been asked for a later one.
     pub fn may_lag_with_peers(&self, tip: &Tip) -> bool {
         let has_asked = &self.diagnostics.has_asked_about_lag;
-        !has_asked.load(Ordering::Relaxed) && self.looks_old(tip)
+        !has_asked.load(Ordering::Relaxed) && looks_old(tip)
     }
+}
 
-    fn looks_old(&self, tip: &Tip) -> bool {
-        tip.head.as_ref().is_some_and(|head| {
-            let age_ms = clock::now().unix.0.saturating_sub(head.header.time.0);
-            Duration::from_millis(age_ms) > self.chain.idle.saturating_add(AGE_MAX)
-        })
-    }
+fn looks_old(tip: &Tip) -> bool {
+    tip.head.as_ref().is_some_and(|head| {
+        let age_ms = clock::now().unix.0.saturating_sub(head.header.time.0);
+        Duration::from_millis(age_ms) > AGE_MAX
+    })
 }
 
 pub async fn watch(services: &Services) -> Infallible {
     let (mut rounds, mut turn) = (0_usize, 0_usize);
+    let mut asked_at = Height::GENESIS;
     loop {
         tokio::time::sleep(ASK_EVERY).await;
         // The tip holds a state, and so must be dropped before any wait.
-        let (gets_blocks, looks_old) = {
+        let (gets_blocks, is_old, height) = {
             let tip = services.chain.tip();
             let gets_blocks = tip.has_committed() && services.chain.stalled().is_none();
-            (gets_blocks, services.looks_old(&tip))
+            (gets_blocks, looks_old(&tip), tip.height)
         };
-        if gets_blocks && looks_old {
+        let is_due = asked_at != height
+            || rounds < ROUNDS_UNTIL_READY
+            || rounds.is_multiple_of(ROUNDS_PER_REPEAT);
+        if gets_blocks && is_old && is_due {
+            asked_at = height;
             let peers = services.heads.all();
             turn = (turn + PEERS_PER_ROUND) % peers.len().max(1);
             let asked = peers.iter().cycle().skip(turn);

@@ -82,7 +82,10 @@ pub async fn find(
                     context.jobs.report(Job::StoreValidators, kept);
                 }
                 TrustOutput::CheckpointMissing { checkpoint, why } => {
-                    let why = format!("no peer has sent the trusted block {checkpoint} yet: {why}");
+                    let why = format!(
+                        "no peer has sent the trusted block {checkpoint} yet: {why}. Check the \
+                         block in --trust or `sync.trust`"
+                    );
                     context.diagnostics.set_no_snapshot(Some(&why));
                 }
                 TrustOutput::CheckpointReceived { checkpoint, peer } => {

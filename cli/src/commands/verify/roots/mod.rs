@@ -39,18 +39,21 @@ pub fn run(
         .selection()?
         .bound_to_genesis(context.dir_given && trust.is_none());
     let certifier = Certifier::of_folder(&context.dir, trust)?;
-    let options = ComparisonOptions {
+    let mut options = ComparisonOptions {
         certifier: certifier.as_ref(),
         height,
         adds_validators: is_strict || !selection.is_given,
+        attested_up_to: Height(if is_strict { u64::MAX } else { 0 }),
         ..ComparisonOptions::default()
     };
     let is_alone = |roots: &Roots| has_several(&selection, roots) && roots.distinct() < 2;
-    let strict_failure = |roots: &Roots| is_strict.then(|| not_proven(roots)).flatten();
+    let strict_failure = |roots: &Roots| is_strict.then(|| not_proven(roots, height)).flatten();
     let mut roots = compare_nodes(&selection, options)?;
     let may_be_early = roots.agree && roots.has_trust && strict_failure(&roots).is_some();
     if may_be_early || is_alone(&roots) && roots.nodes.len() > 1 {
         std::thread::sleep(NEW_BLOCK_DELAY);
+        // On a busy chain, the attestations of a newer snapshot may be under way by now.
+        options.attested_up_to = options.attested_up_to.min(roots.height);
         roots = compare_nodes(&selection, options)?;
     }
     name_signers(context, &selection, &mut roots);
@@ -176,7 +179,7 @@ fn failure(selection: &Selection, roots: &Roots, is_alone: bool) -> Option<Failu
 }
 
 /// The error of `--strict`. Each validator has a verdict then, unless no block is certified.
-fn not_proven(roots: &Roots) -> Option<Failure> {
+fn not_proven(roots: &Roots, height: Option<Height>) -> Option<Failure> {
     let failed = |message: String| Failure::new(Exit::Disagreement, "not_compared", message);
     if !roots.has_trust {
         let help = "set --dir to the folder with the chain's genesis.json, or pass --trust";
@@ -199,7 +202,16 @@ fn not_proven(roots: &Roots) -> Option<Failure> {
             why.unwrap_or("no node has a certificate for its height"),
         )
     }));
-    let help = "start the nodes that are down, and wait until they have caught up. Validators whose APIs are not asked sign their roots at each snapshot: wait for the next, or run `tintype snapshot take`";
+    let remedy = match height {
+        Some(_) => {
+            "give --height a height from `tintype picture list`, or ask the validators' APIs"
+        }
+        None => "wait for the next, or run `tintype snapshot take`",
+    };
+    let help = format!(
+        "start the nodes that are down, and wait until they have caught up. Validators whose APIs \
+         are not asked sign their roots at each snapshot: {remedy}"
+    );
     (!reasons.is_empty()).then(|| failed(format!("not compared: {reasons}")).help(help))
 }
 
