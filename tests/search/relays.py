@@ -129,7 +129,11 @@ def expect_no_jump(world: World, guest: Node, relay: Node, line: str, height: in
         wait(Promise.LIVE, f"{guest.name} finds its peer", lambda: (guest.get("status") or {"peers": 1})["peers"])
         deadline = time.monotonic() + JUMP_SECONDS - HEAD_START_SECONDS
     while time.monotonic() < deadline and (status := guest.get("status")):
-        expect(status["height"] <= height, Promise.TRUST, f"{guest.name} has passed block {height} unchecked")
+        if status["height"] >= height:
+            # A relay that has the blocks lets the guest execute them, until it compares the trusted one.
+            is_executing = not status["ready"] and status["origin"] and status["origin"]["from"] != "snapshot"
+            expect(is_executing, Promise.TRUST, f"{guest.name} has passed block {height} unchecked")
+            wait(Promise.TRUST, f"{guest.name} stops at the false block", lambda: not guest.get("status"))
         time.sleep(0.2)
 
 

@@ -1,7 +1,7 @@
 //! What an operator may want to know although the node works. No notice fails a check.
 
 use super::Health;
-use crate::runtime::{lock, services::Services};
+use crate::runtime::{lock, monitoring::diagnostics::TrustCheck, services::Services};
 
 impl Health<'_> {
     /// One sentence each.
@@ -64,7 +64,9 @@ impl Health<'_> {
     }
 
     fn unchecked_trust(&self) -> Option<String> {
-        let checkpoint = (*lock(&self.services.diagnostics.unchecked_trust))?;
+        let TrustCheck::Missed(checkpoint) = *lock(&self.services.diagnostics.trust_check) else {
+            return None;
+        };
         Some(format!(
             "the trusted block {checkpoint} is not checked: this node is past that height, and \
              neither it nor a peer has shown the block. To check the chain, restart the node with \

@@ -44,6 +44,18 @@ impl fmt::Display for WentBack {
     }
 }
 
+/// Whether this node has compared its chain with the block that the operator trusts.
+#[derive(Clone, Copy, Debug, Default)]
+pub enum TrustCheck {
+    /// The block is the right one, or the operator has named none.
+    #[default]
+    Passed,
+    /// The node compares the block as soon as it has reached this height.
+    Due(Height),
+    /// The node is past the block, and has not found it.
+    Missed(Checkpoint),
+}
+
 pub struct Diagnostics {
     /// The last block that the node once had, if its block log ended earlier at its start.
     pub lost_up_to: Option<Height>,
@@ -52,8 +64,7 @@ pub struct Diagnostics {
     pub logged_obstacle: Mutex<Option<String>>,
     /// Since when this validator follows the chain without voting.
     pub not_voting_since: Mutex<Option<Instant>>,
-    /// The block that the operator trusts, if this node is past it and could not compare it.
-    pub unchecked_trust: Mutex<Option<Checkpoint>>,
+    pub trust_check: Mutex<TrustCheck>,
     /// Whether peers have had the time to prove a later block, since this node's blocks resumed.
     pub has_asked_about_lag: AtomicBool,
     went_back: Mutex<Option<WentBack>>,
@@ -76,7 +87,7 @@ impl Diagnostics {
             logged_obstacle: Mutex::default(),
             lost_up_to: None,
             not_voting_since: Mutex::default(),
-            unchecked_trust: Mutex::default(),
+            trust_check: Mutex::default(),
             has_asked_about_lag: AtomicBool::new(false),
             went_back: Mutex::new(WentBack::read(&file)),
             file,
@@ -89,6 +100,11 @@ impl Diagnostics {
 
     pub fn elapsed(&self) -> Duration {
         self.started.elapsed()
+    }
+
+    /// Whether a node at this height may be on a false chain, which it is about to find out.
+    pub fn awaits_trust_check(&self, height: Height) -> bool {
+        matches!(*lock(&self.trust_check), TrustCheck::Due(due) if due <= height)
     }
 
     pub fn had_peer(&self) -> bool {

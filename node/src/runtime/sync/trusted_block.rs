@@ -11,7 +11,7 @@ use crate::{
     handle::{Backend, BlockName},
     runtime::{
         NodeError, lock,
-        monitoring::jobs::Job,
+        monitoring::{diagnostics::TrustCheck, jobs::Job},
         services::{Services, peer_heads::check_head},
     },
 };
@@ -30,18 +30,19 @@ const ASK_EVERY: Duration = Duration::from_secs(1);
 /// Returns an error if this node's chain has another block than the trusted one, and never otherwise.
 pub async fn wait_for_false_block(services: &Services, checkpoint: Checkpoint) -> NodeError {
     let Checkpoint { height, hash } = checkpoint;
+    let check = &services.diagnostics.trust_check;
+    *lock(check) = TrustCheck::Due(height);
     while services
         .head()
         .is_none_or(|head| head.header.height < height)
     {
         tokio::time::sleep(POLL_INTERVAL).await;
     }
-    let unchecked = &services.diagnostics.unchecked_trust;
     let block = loop {
         if let Some(block) = own_block(services, height) {
             break block;
         }
-        *lock(unchecked) = Some(checkpoint);
+        *lock(check) = TrustCheck::Missed(checkpoint);
         if let Some(block) = block_of_peers(services, checkpoint).await {
             break block;
         }
@@ -60,7 +61,7 @@ pub async fn wait_for_false_block(services: &Services, checkpoint: Checkpoint) -
         let kept = services.chain.kept_headers.keep(&block);
         services.jobs.report(Job::StoreValidators, kept);
     }
-    *lock(unchecked) = None;
+    *lock(check) = TrustCheck::Passed;
     std::future::pending().await
 }
 

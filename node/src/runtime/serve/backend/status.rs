@@ -90,6 +90,7 @@ impl PinnedNode<'_> {
         let ready = tip.has_committed()
             && sync.is_none()
             && !services.may_lag_with_peers(tip)
+            && !services.diagnostics.awaits_trust_check(tip.height)
             && !cut_off
             && stalled.is_none()
             && alarm.is_none()
