@@ -4,7 +4,7 @@ from typing import Any
 
 from disasters import carry_on, recover
 from harness.faults import cut_off
-from nodes import Node, command, succeed
+from nodes import SENTRY_SUFFIX, Node, command, succeed
 from promises import Promise, expect
 from remedies import Operator
 from sending import send_a_burst
@@ -57,7 +57,13 @@ def split_testnet(world: World) -> None:
     groups = [[node] for node in nodes[:group_count]]
     for node in nodes[group_count:]:
         random.choice(groups).append(node)
-    # The last group is not named, so it includes the nodes outside the testnet.
+    # The last group is not named. So its sentries go with their validators, and it includes the outside nodes.
+    for group in groups[:-1]:
+        sentries = {node.name + SENTRY_SUFFIX for node in group}
+        group += [node for node in groups[-1] if node.name in sentries]
+        groups[-1] = [node for node in groups[-1] if node.name not in sentries]
+    if not groups[-1]:
+        return
     groups[-1] += [node for node in world.net.nodes if not node.is_in_testnet]
     named = [",".join(node.name for node in group) for group in groups[:-1]]
     inject(world, "partition", *named, *["--one-way"] * is_one_way)
