@@ -5,7 +5,8 @@
 //! blocks.
 //!
 //! A validator that is only the slowest is healthy: its votes count as soon as they are needed. So
-//! it asks the others before it raises an alarm, and raises none if they get its votes.
+//! it asks the others before it raises an alarm, and raises none if they get its votes. Behind a
+//! sentry it cannot ask them. But if they commit a block that it has proposed, they hear it, too.
 
 use crate::runtime::lock;
 use crate::{handle::VotesIncluded, replica::Alarm};
@@ -42,6 +43,8 @@ struct TrackedVotes {
     /// The latest certificates in a row without the vote.
     missing: Missing,
     counted_at: Option<Instant>,
+    /// The number of votes in the last certificate.
+    signers: usize,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -75,10 +78,12 @@ impl VoteInclusion {
             && tracked.expected_at == Some(parent.height)
         {
             tracked.count(has_vote(parent, &self.validator), now);
+            tracked.signers = parent.signatures.len();
         }
         if is_expected {
             tracked.expected_at = Some(header.height);
-        } else {
+        }
+        if !is_expected || header.proposer == self.validator {
             tracked.missing = Missing::default();
         }
     }
@@ -108,7 +113,9 @@ impl VoteInclusion {
         let tracked = lock(&self.tracked);
         let Missing { count, lasted } = tracked.missing;
         let height = tracked.expected_at?;
-        (count >= MISSING_MIN && lasted >= MISSING_FOR_MIN).then_some(Alarm::VotesMissing {
+        // In a large set, it takes longer until this validator has had a turn to propose.
+        let count_min = MISSING_MIN.max(2 * tracked.signers);
+        (count >= count_min && lasted >= MISSING_FOR_MIN).then_some(Alarm::VotesMissing {
             validator: self.validator,
             height,
             certificates: count,

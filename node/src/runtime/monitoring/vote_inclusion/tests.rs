@@ -92,6 +92,21 @@ fn only_relevant_certificates_are_counted() {
     assert_eq!(last, Some(1), "the node was expected to vote until then");
 }
 
+#[test]
+fn a_slow_validator_whose_blocks_are_committed_raises_no_alarm() {
+    let (votes, begun) = (VoteInclusion::new(OWN), Instant::now());
+    for (validators, voters) in [(4, 3), (100, 67)] {
+        let voters = vec![OTHER; voters];
+        for height in 1..300 {
+            let proposer = if height % validators == 0 { OWN } else { OTHER };
+            assert_eq!(
+                blocks(&votes, height..height + 1, proposer, &voters, begun),
+                []
+            );
+        }
+    }
+}
+
 /// One machine is busy for some seconds. Another one slept for an hour, and then receives all blocks of that hour at once.
 #[test]
 fn many_blocks_at_once_raise_no_alarm() {
