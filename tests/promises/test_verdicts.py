@@ -5,8 +5,6 @@ import re
 from harness.program import eventually, text_of
 from harness.scene import Network, Scene, hurry
 
-from tintype import TakeSnapshot
-
 VALIDATORS = ("a", "b", "c", "d")
 INTERVAL = 20
 API_NODES = tuple(f"api{number}" for number in range(6))
@@ -53,7 +51,7 @@ class BehindRelays(Scene):
         program(f"verify roots --strict --height {snapshot} --dir desk")
 
         net.kill("d")
-        program.reach("edge", net.commit("a", net.sign("a", TakeSnapshot())))
+        program.reach("edge", net.take_snapshot("a") + 1)
         self.assert_fails("verify roots --strict --dir desk", 4, "not_compared")
         program.reach("edge", net.height("hub") + 2 * INTERVAL + 5)
         self.assertIsNone(program.status("edge")["absent_validators"], "no report must help")
