@@ -193,7 +193,7 @@ impl Mirror {
                     }
                     continue;
                 }
-                Err(error) => error,
+                Err(error) => source.explain(&self.walk, error),
             };
             if let Some(last) = self.last_block()
                 && error.code == client::WENT_BACK_CODE

@@ -234,6 +234,18 @@ impl<'a> ChainSource<'a> {
         failure.filter(|_| found.is_none()).map_or(Ok(found), Err)
     }
 
+    /// Replaces a failed verification with its cause, if the nodes have changed since the last
+    /// probe. A restored chain can take over their addresses in that time.
+    pub fn explain(&mut self, walk: &Walk, error: Error) -> Error {
+        match &mut self.0 {
+            Kind::Nodes(nodes) if error.code == "verification_failed" => {
+                nodes.probed_at = None;
+                nodes.clients(walk).err().unwrap_or(error)
+            }
+            _ => error,
+        }
+    }
+
     pub(super) fn prove(&mut self, walk: &Walk, what: &str, block: &LightBlock) -> Result {
         let nodes = match &mut self.0 {
             Kind::Nodes(nodes) => nodes.clients(walk)?,
