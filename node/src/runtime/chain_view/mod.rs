@@ -87,7 +87,7 @@ pub struct ChainView {
     /// The highest block that a peer has proven to be final.
     highest_certified: Mutex<Option<CertifiedHeader>>,
     /// How long an idle chain may pause.
-    idle: Duration,
+    pub idle: Duration,
     #[cfg(test)]
     pub interruption: interruption::Interruption,
 }

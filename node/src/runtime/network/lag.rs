@@ -22,7 +22,7 @@ pub const HIGHEST_KNOWN: Height = Height(u64::MAX);
 /// may be busy.
 const AGE_MAX: Duration = Duration::from_secs(2);
 const ASK_EVERY: Duration = Duration::from_millis(500);
-/// While its height stays the same, a node asks only in each such round.
+/// While the pause of an idle chain could explain the age, a node asks only in each such round.
 const ROUNDS_PER_REPEAT: usize = 10;
 const PEERS_PER_ROUND: usize = 2;
 /// In the first round, a relay may not have heard from its own relay yet.
@@ -34,14 +34,13 @@ impl Services {
     /// Whether the last block looks old, and the peers have not yet been asked for a later one.
     pub fn may_lag_with_peers(&self, tip: &Tip) -> bool {
         let has_asked = &self.diagnostics.has_asked_about_lag;
-        !has_asked.load(Ordering::Relaxed) && looks_old(tip)
+        !has_asked.load(Ordering::Relaxed) && age_of(tip) > AGE_MAX
     }
 }
 
-fn looks_old(tip: &Tip) -> bool {
-    tip.head.as_ref().is_some_and(|head| {
-        let age_ms = clock::now().unix.0.saturating_sub(head.header.time.0);
-        Duration::from_millis(age_ms) > AGE_MAX
+fn age_of(tip: &Tip) -> Duration {
+    tip.head.as_ref().map_or(Duration::ZERO, |head| {
+        Duration::from_millis(clock::now().unix.0.saturating_sub(head.header.time.0))
     })
 }
 
@@ -51,15 +50,16 @@ pub async fn watch(services: &Services) -> Infallible {
     loop {
         tokio::time::sleep(ASK_EVERY).await;
         // The tip holds a state, and so must be dropped before any wait.
-        let (gets_blocks, is_old, height) = {
+        let (gets_blocks, age, height) = {
             let tip = services.chain.tip();
             let gets_blocks = tip.has_committed() && services.chain.stalled().is_none();
-            (gets_blocks, looks_old(&tip), tip.height)
+            (gets_blocks, age_of(&tip), tip.height)
         };
         let is_due = asked_at != height
+            || age > services.chain.idle.saturating_add(AGE_MAX)
             || rounds < ROUNDS_UNTIL_READY
             || rounds.is_multiple_of(ROUNDS_PER_REPEAT);
-        if gets_blocks && is_old && is_due {
+        if gets_blocks && age > AGE_MAX && is_due {
             asked_at = height;
             let peers = services.heads.all();
             turn = (turn + PEERS_PER_ROUND) % peers.len().max(1);
