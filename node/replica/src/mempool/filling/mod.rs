@@ -211,8 +211,17 @@ impl Mempool {
             let Some(queue) = self.senders.get(sender) else {
                 continue;
             };
-            // Transactions may have arrived out of order, so each one also adds all its predecessors.
-            for pending in queue.pending.range(from..=*nonce).map(|(_, one)| one) {
+            // Nonces may have arrived out of order. A transaction then takes the place of the
+            // predecessor that arrived last, or that one would overtake what funds it.
+            let has_arrived = |one: &&PendingTransaction| {
+                one.arrival <= *arrival && !self.ahead.contains(&one.arrival)
+            };
+            for pending in queue
+                .pending
+                .range(from..)
+                .map(|(_, one)| one)
+                .take_while(has_arrived)
+            {
                 let transaction = &pending.transaction;
                 if block.close_if_full(execution) {
                     return;

@@ -328,3 +328,22 @@ fn after_a_slow_call_that_kept_others_waiting_its_account_waits_ten_times_as_lon
         );
     }
 }
+
+#[test]
+fn an_early_successor_does_not_pull_a_payment_before_the_one_that_funds_it() {
+    let mut accounts = [(1, 1_000), (2, 1)].map(|(n, balance)| test_chain::alice(&key(n), balance));
+    accounts[1].name = "bob".into();
+    let state = State::genesis(&test_chain::genesis("pool", &[key(9)], accounts.into())).unwrap();
+    let pay = |from, nonce, to, amount| {
+        let (to, amount) = (key(to).address(), Amount(amount));
+        sign(from, nonce, Operation::Transfer { to, amount })
+    };
+    let (successor, funding, payment) = (pay(2, 1, 1, 1), pay(1, 0, 2, 100), pay(2, 0, 1, 50));
+    let mut pool = Mempool::new(Limits::default(), Height::GENESIS);
+    for transaction in [&successor, &funding, &payment] {
+        pool.add(transaction.clone(), Source::Client, &state)
+            .unwrap();
+    }
+    let block = pool.fill(&mut Execution::new(&state), 100);
+    assert_eq!(block, [funding, payment, successor]);
+}
