@@ -84,3 +84,20 @@ class SlowLinkTest(unittest.TestCase):
             node = self.node_that_sends([start, *[b" "] * 100, b"\r\n\r\n{}"])
             with self.subTest(start), self.assertRaises(UnreachableError):
                 node.get("/", seconds=0.2)
+
+    def test_one_answer_waits_for_a_suspended_node_only_once(self):
+        suspended = socket.create_server(("127.0.0.1", 0))
+        self.addCleanup(suspended.close)
+        client = Client(f"127.0.0.1:{suspended.getsockname()[1]}")
+
+        def verify_with_further_requests(_):
+            for _ in range(3):
+                with self.assertRaises(UnreachableError):
+                    client.ask(lambda node: node.get("/", seconds=0.1))
+
+        counted = mock.patch.object(Node, "_send", autospec=True, side_effect=Node._send)
+        with mock.patch("tintype.node.REQUEST_SECONDS", 0.1), counted as sent:
+            client.ask(verify_with_further_requests)
+            self.assertEqual(sent.call_count, 1)
+            client.ask(verify_with_further_requests)
+            self.assertEqual(sent.call_count, 2, "the next answer asks it again")

@@ -38,7 +38,7 @@ from .key_range import KeyRange, RecordRange
 from .light import Checkpoint
 from .marks import BehindError, BlockMark, check_reached, head_from, read_head, read_light_block
 from .meaning import programs_of, uses_programs
-from .node import REQUEST_SECONDS, Node, api_path, nodes_at
+from .node import REQUEST_SECONDS, Node, api_path, nodes_at, waiting_once
 from .programs import checked_method, checked_name, is_program, program_address, query_arguments
 from .proof_checker import HASH_DIGITS_MIN, Document, Page, ProofChecker, read_unproven
 from .receipts import Program, QueryResult, Receipt, query_result, reading, receipt_in
@@ -400,6 +400,7 @@ class Client:
         head = self._ask_current(head_from)
         return follow_blocks(self.nodes, head.height + 1, query, head)
 
+    @waiting_once()
     def ask(self, request: Callable[[Node], T]) -> T:
         """Returns the answer of the first node that has one."""
         problem: Error | None = None

@@ -8,7 +8,8 @@ import os
 import re
 import ssl
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from functools import lru_cache
 from typing import Any
 from urllib.parse import SplitResult, quote, urlencode, urlsplit
@@ -25,6 +26,20 @@ ANSWER_BYTES_MAX = 64 << 20
 IDLE_CONNECTIONS_MAX = 16
 # The ends of the addresses that people copy from a browser.
 _PAGE = re.compile(r"(/explorer)?/index\.html$|/openapi\.json$|/v1/status$")
+
+_timed_out: ContextVar[set[Node] | None] = ContextVar("timed_out", default=None)
+
+
+@contextmanager
+def waiting_once() -> Iterator[None]:
+    """Within this block, a node that has timed out fails at once. Verifying one answer can take many requests, and
+    each of them would wait for a suspended node again."""
+    known = _timed_out.get()
+    token = _timed_out.set(set() if known is None else known)
+    try:
+        yield
+    finally:
+        _timed_out.reset(token)
 
 
 def api_path(*segments: str | bytes | int, **query: str | bytes | int | None) -> str:
@@ -118,6 +133,9 @@ class Node:
 
         Raises `UnreachableError` if there is no answer. The node may have received the request all the same.
         """
+        timed_out = _timed_out.get()
+        if timed_out and self in timed_out:
+            raise self._unreachable(TimeoutError("timed out"))
         connection = self._idle_connection()
         is_reused = connection.sock is not None
         try:
@@ -137,6 +155,8 @@ class Node:
                         raise OSError("the answer is too long")
         except (OSError, http.client.HTTPException) as error:
             connection.close()
+            if timed_out is not None and isinstance(error, TimeoutError) and seconds >= REQUEST_SECONDS:
+                timed_out.add(self)
             raise self._unreachable(error) from error
         if len(self._idle) < IDLE_CONNECTIONS_MAX:
             self._idle.append(connection)
