@@ -204,7 +204,8 @@ impl NodePlace {
             Kind::Rejoin => format!("tintype join \"$LINE\" --key \"$KEY_FILE\" --dir {dir}"),
             Kind::FinishJoin => format!("tintype join \"$LINE\" --dir {dir}"),
             Kind::JoinNewChain => self.join_new_chain()?,
-            Kind::AcceptHole => format!("rm {dir}/hole.json"),
+            // The node removes the file itself when it has filled the gap.
+            Kind::AcceptHole => format!("rm -f {dir}/hole.json"),
             Kind::ClearEvidence => format!("mv {dir}/evidence {dir}/evidence-\"$(date +%s)\""),
             Kind::Inspect | Kind::Unknown => format!("tintype doctor --dir {dir}"),
             Kind::FindDiverged => match self {
