@@ -7,8 +7,11 @@ import signal
 import subprocess
 import sys
 import time
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from functools import partial
+from itertools import cycle
 from pathlib import Path
 
 from chains import NEVER, Chain
@@ -18,7 +21,7 @@ from harness.hosts import Host, behind_router, second_site
 from harness.program import eventually
 from results import Figures
 from speed import RATE
-from trial import P50, SECONDS, STALLED, Trial, trial
+from trial import P50, P99, SECONDS, STALLED, Trial, trial
 from writes import Request, signed, submit
 
 from tintype import Operation, Put, SecretKey, Transaction, Transfer
@@ -37,6 +40,8 @@ LARGE_PER_BLOCK = 8
 IN_FLIGHT_MAX = 16_384
 # `bench` funds its accounts with fewer transactions than this, and begins its load with more.
 FUNDING_TRANSACTIONS_MAX = 16
+# Another follower is suspended this often, and for this long.
+SUSPEND_EVERY_SECONDS, SUSPENDED_SECONDS = 2, 6
 
 
 def transfer_bytes(nodes: Cluster) -> int:
@@ -99,11 +104,11 @@ def shared_uplink(nodes: Cluster, _seconds: int) -> Figures:
 
 
 def begin_bench(
-    run: Trial, seconds: int, uplink_mbit: float | None, rate: int | None = None
+    run: Trial, seconds: int, uplink_mbit: float | None, rate: int | None = None, through: Sequence[Host] = ()
 ) -> "subprocess.Popen[str]":
-    """Starts `bench` through all validators, and begins the run when the first of them has its load."""
+    """Starts `bench`, by default through all validators. Begins the run when the first validator has its load."""
     nodes = run.nodes
-    line = f"bench --seconds {seconds} {nodes.options(nodes.validators)}"
+    line = f"bench --seconds {seconds} {nodes.options(through or nodes.validators)}"
     if rate:
         line += f" --rate {rate}"
     elif uplink_mbit:
@@ -147,7 +152,7 @@ def end_bench(run: Trial, bench: "subprocess.Popen[str]") -> int:
     run.record_gap(ended)
     if has_exited and run.judge(bench.returncode == 0, f"`bench` exited with {bench.returncode}: {output:.600}"):
         report = json.loads(output)
-        run.figures[P50] = report["latency_ms"]["p50"]
+        run.figures |= {P50: report["latency_ms"]["p50"], P99: report["latency_ms"]["p99"]}
         is_whole = not (report["ended_early"] or report["refused"] or report.get("pending"))
         run.judge(is_whole, f"`bench` is incomplete: {report}")
         in_blocks = sum(block.transactions for block in run.blocks)
@@ -169,6 +174,51 @@ def transfers(nodes: Cluster, seconds: int, uplink_mbit: float | None, rate: int
 def equal_uplinks(mbit: float, nodes: Cluster, seconds: int, rate: int | None = None) -> Figures:
     nodes.start_validators(uplink_mbit=mbit)
     return transfers(nodes, seconds, mbit, rate)
+
+
+def on_one_core(nodes: Cluster, seconds: int) -> Figures:
+    cores = os.sched_getaffinity(0)
+    # The nodes inherit this.
+    os.sched_setaffinity(0, {min(cores)})
+    try:
+        nodes.start_validators(uplink_mbit=2)
+    finally:
+        os.sched_setaffinity(0, cores)
+    return transfers(nodes, seconds, uplink_mbit=2)
+
+
+def suspended_sentry(nodes: Cluster, seconds: int) -> Figures:
+    """Payments through the first validator, while one of its sentries is suspended, and then the other."""
+    nodes.start_validators(uplink_mbit=None)
+
+    def suspend_each() -> None:
+        for sentry in nodes.reachable_from(nodes.validators[0]):
+            with nodes.suspended(sentry):
+                time.sleep(seconds / 2)
+            time.sleep(SUSPEND_EVERY_SECONDS)
+
+    with trial(nodes, seconds + DRAIN_SECONDS) as run:
+        run.begin()
+        run.pay_during(run.pool.submit(suspend_each))
+    return run.figures
+
+
+def suspended_followers(nodes: Cluster, seconds: int) -> Figures:
+    """A steady load through four followers, while the others are suspended in turn."""
+    nodes.start_validators(uplink_mbit=10)
+    entrances, others = nodes.followers[:4], nodes.followers[4:]
+
+    def suspend(host: Host) -> None:
+        with nodes.suspended(host):
+            time.sleep(SUSPENDED_SECONDS)
+
+    with trial(nodes, seconds + DRAIN_SECONDS) as run, ThreadPoolExecutor() as suspensions:
+        bench = begin_bench(run, seconds, uplink_mbit=10, rate=300, through=entrances)
+        for host, _ in zip(cycle(others), range(seconds // SUSPEND_EVERY_SECONDS)):
+            suspensions.submit(suspend, host)
+            time.sleep(SUSPEND_EVERY_SECONDS)
+        end_bench(run, bench)
+    return run.figures
 
 
 def one_slow_uplink(nodes: Cluster, seconds: int) -> Figures:

@@ -24,6 +24,7 @@ from trial import (
     LAG,
     OVERHEAD,
     P50,
+    P99,
     PAYMENT_MAX,
     PICTURE,
     PICTURE_SECONDS,
@@ -36,7 +37,7 @@ from trial import (
 LOAD_SECONDS = 15
 GAP_SECONDS_MAX = 3
 COLUMNS = (
-    *(RATE, loads.LINK_LIMIT, SECONDS, P50, PAYMENT_MAX, GAP, LAG),
+    *(RATE, loads.LINK_LIMIT, SECONDS, P50, P99, PAYMENT_MAX, GAP, LAG),
     *(OVERHEAD, SENT, SENT_PER_TRANSFER, PICTURE_SECONDS),
 )
 # The runs of each side, by the name of the row.
@@ -71,6 +72,9 @@ FURTHER_ROWS = {
     # Release 0.1.5 needs more than the usual limit.
     "followers-import": Row(partial(loads.imported, limit_seconds=90), followers=8),
     "followers-many": Row(partial(loads.equal_uplinks, 10, rate=100), followers=36),
+    "followers-one-core": Row(loads.on_one_core, followers=36),
+    "suspended-followers": Row(loads.suspended_followers, followers=12),
+    "suspended-sentry": Row(loads.suspended_sentry, followers=8, has_sentries=True),
     "sentries-2mbit": Row(partial(loads.equal_uplinks, 2), followers=4, has_sentries=True),
     "sentries-10mbit": Row(partial(loads.equal_uplinks, 10), followers=4, has_sentries=True),
     "shared-uplink": Row(loads.shared_uplink, bystanders=2),

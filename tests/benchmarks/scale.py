@@ -141,6 +141,7 @@ def slow_disk(delay_ms: int, chain: Chain, settings: Settings) -> Metrics:
 
 
 ROWS: dict[str, Callable[[Chain, Settings], Metrics]] = {
+    "validators-25": partial(many_validators, 25),
     "validators-50": partial(many_validators, 50),
     "validators-100": partial(many_validators, 100),
     "idle-25": partial(idle, 25, 0),

@@ -28,7 +28,7 @@ STALLED, FAILED, PICTURE = "stalled", "failed", "picture complete"
 SECONDS, GAP, PICTURE_SECONDS = "seconds", "longest gap, s", "picture, s"
 OVERHEAD, SENT = "overhead", "sent, MB"
 LAG, SENT_PER_TRANSFER = "followers' lag, s", "sent a transfer and validator, bytes"
-P50, PAYMENT_MAX = "p50, ms", "slowest payment, ms"
+P50, P99, PAYMENT_MAX = "p50, ms", "p99, ms", "slowest payment, ms"
 POLL_SECONDS = 0.2
 PAYMENT_PAUSE_SECONDS = 0.5
 # Lets the load build its backlog before the picture is requested.

@@ -13,6 +13,7 @@ import base64
 import json
 import os
 import shutil
+import signal
 import subprocess
 import time
 from collections.abc import Iterator, Mapping, Sequence
@@ -23,7 +24,7 @@ from itertools import islice
 from pathlib import Path
 from typing import Any
 
-from harness.hosts import Host, network
+from harness.hosts import Host, child_of, network
 from harness.program import TIMEOUT_SECONDS, Program, eventually
 
 P2P_PORT, HTTP_PORT = 26000, 26001
@@ -55,7 +56,7 @@ class Cluster:
     newcomers: list[Host]
     # Hosts without a node.
     bystanders: list[Host]
-    # Whether each validator reaches only one node: the follower with the same index.
+    # Whether the followers are the validators' sentries, in turn. A validator then reaches no other node.
     has_sentries: bool
     congestion_control: str
     # On the monotonic clock. A command that runs then is killed, and raises `TimeoutError`.
@@ -86,7 +87,7 @@ class Cluster:
         if not self.has_sentries:
             return [other for other in self.first_nodes if other != host]
         if host in self.validators:
-            return [self.followers[self.validators.index(host)]]
+            return self.followers[self.validators.index(host) :: len(self.validators)]
         own = [validator for validator in self.validators if host in self.reachable_from(validator)]
         return [*own, *(other for other in self.followers if other != host)]
 
@@ -110,6 +111,16 @@ class Cluster:
 
     def stop(self, host: Host) -> None:
         host.stop(self._processes.pop(host.name))
+
+    @contextmanager
+    def suspended(self, host: Host) -> Iterator[None]:
+        """The node's process is stopped, and its connections stay open."""
+        pid = child_of(self._processes[host.name].pid)
+        os.kill(pid, signal.SIGSTOP)
+        try:
+            yield
+        finally:
+            os.kill(pid, signal.SIGCONT)
 
     def start_validators(self, uplink_mbit: float | None) -> None:
         """Starts the followers, too. Returns when all are ready and connected, and `SPACE` exists."""
