@@ -6,7 +6,7 @@ use crate::{
     error::RequestError,
     faults::Fault,
     frames::EncodedRequest,
-    gossip::{Channel, GossipId, PublishOutcome, Verdict},
+    gossip::{Channel, DeliveryId, PublishOutcome, Verdict},
     lock,
     metrics::Counters,
     origin::Origin,
@@ -32,7 +32,7 @@ pub(crate) enum Command {
         done: oneshot::Sender<PublishOutcome>,
     },
     Verdict {
-        id: GossipId,
+        id: DeliveryId,
         from: Peer,
         verdict: Verdict,
         /// The peers that the node names for an accepted message.

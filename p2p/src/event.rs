@@ -2,12 +2,12 @@
 
 use crate::{
     frames::RESPONSE_BYTES_MAX,
-    gossip::Gossip,
+    gossip::Delivery,
     messages::{Request, Response, WireResponse},
     peer::Peer,
 };
 use ledger::codec;
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 
 #[derive(Debug)]
 pub enum Event {
@@ -15,8 +15,8 @@ pub enum Event {
     Connected { peer: Peer },
     /// The last connection to a peer has ended.
     Disconnected { peer: Peer },
-    /// A gossip message that needs a verdict ([`crate::Network::verdict`]).
-    Gossip(Gossip),
+    /// A message, from gossip or a direct stream, that needs a verdict ([`crate::Network::verdict`]).
+    Delivered(Delivery),
     /// All that was sent to a peer before this [`crate::Bulk::Probe`] has arrived, says the peer.
     Acknowledged { peer: Peer, probe: u64 },
     /// A peer has sent a request.
@@ -39,6 +39,7 @@ pub struct Reply {
     pub(crate) request: Request,
     pub(crate) bytes_wanted: Option<u32>,
     pub(crate) answer: oneshot::Sender<Vec<u8>>,
+    pub(crate) is_open: watch::Receiver<()>,
 }
 
 impl Reply {
@@ -63,6 +64,12 @@ impl Reply {
     /// The size from which an answer should get no further block, if the requester has named one.
     pub fn bytes_wanted(&self) -> Option<usize> {
         self.bytes_wanted.map(|bytes| bytes as usize)
+    }
+
+    /// Waits until the answer is written to the connection, or the request has ended without one.
+    pub fn ended(&self) -> impl Future<Output = ()> + use<> {
+        let mut is_open = self.is_open.clone();
+        async move { while is_open.changed().await.is_ok() {} }
     }
 
     /// Whether the requester still waits for the answer.

@@ -9,7 +9,7 @@ use crate::{
     direct::{Bulk, DirectLink, GREETING_BYTES_MAX, Link},
     error::{Error, PublishError, RequestError},
     frames::{AnswerProgress, EncodedRequest},
-    gossip::{Channel, EDITION_BYTES, FIRST_EDITION, GossipId},
+    gossip::{Channel, DeliveryId, EDITION_BYTES, FIRST_EDITION},
     lock,
     messages::{WireRequest, WireResponse},
     metrics::{add, add_bytes},
@@ -304,8 +304,8 @@ impl Network {
         Ok(())
     }
 
-    /// Reports the node's verdict on a message. Call this once for each [`crate::Gossip`].
-    pub fn verdict(&self, id: GossipId, from: Peer, verdict: Verdict) {
+    /// Reports the node's verdict on a message. Call this once for each [`crate::Delivery`].
+    pub fn verdict(&self, id: DeliveryId, from: Peer, verdict: Verdict) {
         if id.is_direct() && id.channel == Channel::Consensus && verdict == Verdict::Ignore {
             return;
         }
@@ -314,11 +314,11 @@ impl Network {
 
     /// Like [`Verdict::Accept`], and also forwards the message to these peers. Gossipsub's mesh
     /// alone leaves out some peers of a node that has many.
-    pub fn accept_and_forward(&self, id: GossipId, from: Peer, to: Vec<Peer>) {
+    pub fn accept_and_forward(&self, id: DeliveryId, from: Peer, to: Vec<Peer>) {
         self.send_verdict(id, from, Verdict::Accept, to);
     }
 
-    fn send_verdict(&self, id: GossipId, from: Peer, verdict: Verdict, to: Vec<Peer>) {
+    fn send_verdict(&self, id: DeliveryId, from: Peer, verdict: Verdict, to: Vec<Peer>) {
         let command = Command::Verdict {
             id,
             from,

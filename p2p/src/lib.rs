@@ -22,7 +22,7 @@
 //!   An attestation goes to all peers of its author, and from there to the mesh and to the peers that
 //!   each node names ([`Network::accept_and_forward`]).
 //! - **Direct streams** carry consensus messages to one peer, in order ([`Network::send`]). They arrive as
-//!   [`Event::Gossip`], under the same limits, and are never forwarded. [`Network::links`] lists who has one.
+//!   [`Event::Delivered`], under the same limits, and are never forwarded. [`Network::links`] lists who has one.
 //!   They also carry envelopes in pieces, and probes that the peer acknowledges ([`Network::send_bulk`]).
 //! - **Requests** end exactly once, with an answer or a [`RequestError`]. They time out if the peer is silent or sends
 //!   below a minimum rate ([`Limits::request_timeout`]), however long the whole answer takes. An answer of the
@@ -94,7 +94,7 @@ pub use error::{Error, PublishError, RequestError};
 pub use event::{Event, Reply};
 pub use faults::Fault;
 pub use frames::{REQUEST_BYTES_MAX, RESPONSE_BYTES_MAX};
-pub use gossip::{Channel, Gossip, GossipId, GossipPermit, PublishOutcome, Verdict};
+pub use gossip::{Channel, Delivery, DeliveryId, DeliveryPermit, PublishOutcome, Verdict};
 pub use handle::{Network, Publication};
 pub use host::{HostAddresses, IpVersion};
 pub use libp2p::Multiaddr;

@@ -27,6 +27,9 @@ pub struct FeedPosition {
 pub type FeedPositions = BTreeMap<FeedId, FeedPosition>;
 
 impl FeedPosition {
+    /// It has reached no item.
+    pub const BEFORE_ALL: Self = Self::of_block(Height::GENESIS);
+
     pub fn of_envelope(id: &EnvelopeId) -> Self {
         // With a signer, several nodes take turns at one feed, and each counts its own starts.
         let node = u64::from_be_bytes(std::array::from_fn(|index| id.origin.0[index]));

@@ -25,7 +25,7 @@ pub const GREETING_BYTES_MAX: usize = 64 << 10;
 pub struct Needs {
     /// The validators whose messages it wants, each with the number of relays that are behind it.
     pub signers: BTreeMap<Address, u8>,
-    /// Whether it wants each decided block with its certificate, because no peer offers their feed.
+    /// Whether it wants each decided block with its certificate, without a subscription.
     pub blocks: bool,
     /// The validators that it is not connected to.
     pub unreached: BTreeSet<Address>,

@@ -1,10 +1,11 @@
 //! The inputs and effects of the network core.
 
 use crate::{
-    envelope_sender::Transmission,
-    fetcher::{FetchVerdict, RequestId},
+    fetcher::RequestId,
+    link::Transmission,
     packet::Packet,
-    router::{PeerLink, Route},
+    peers::{FetchVerdict, PeerLink},
+    router::Route,
     status::OwnStatus,
 };
 use ledger::{
@@ -68,6 +69,8 @@ pub enum NetworkInput {
     OwnKey(PublicKey),
     /// Due every [`crate::STATUS_EVERY`].
     OwnStatus(OwnStatus),
+    /// What a peer has sent has waited longer than [`crate::OWN_DELAY_MAX`] for this node.
+    Overloaded,
 
     /// Replaces the list of connected peers.
     Peers(Vec<PeerLink>),
@@ -77,7 +80,6 @@ pub enum NetworkInput {
     Packet {
         from: PublicKey,
         packet: Packet,
-        by_gossip: bool,
     },
     /// An envelope that a validator has signed. `origin` is the validator, even if its node has
     /// another key. The encoding is given if the transactions are verified, and may be relayed.
@@ -96,6 +98,21 @@ pub enum NetworkInput {
     Head(PeerHead),
     /// The answer to [`NetworkEffect::AwaitEnvelopes`].
     EnvelopesHandled(BlockHash),
+
+    /// A peer has requested bulk data. The answer must wait for [`NetworkEffect::AnswerTurn`], and
+    /// [`Self::AnswerEnded`] must follow in any case. Tickets ascend.
+    AnswerWaits {
+        peer: PublicKey,
+        ticket: u64,
+        /// Whether the peer is fetching a snapshot, or has just done so.
+        is_for_joining: bool,
+    },
+    /// The answer has been written to the connection, or given up.
+    AnswerEnded {
+        peer: PublicKey,
+        ticket: u64,
+        bytes: u64,
+    },
 
     /// Fetches something in the background, until the first answer or [`NetworkEffect::GaveUp`].
     Fetch {
@@ -120,6 +137,13 @@ pub enum NetworkEffect {
     Transmit(PublicKey, Transmission),
     /// Publish an encoded envelope to these peers by gossipsub.
     PublishEnvelope(Vec<PublicKey>, Arc<[u8]>),
+    /// The same for a consensus message, even if it was published before.
+    PublishMessage(Vec<PublicKey>, Box<Message>),
+    /// An answer may be sent. It gets no further block or transaction once it has so many bytes.
+    AnswerTurn {
+        ticket: u64,
+        bytes_max: u64,
+    },
     /// Request the peer's status with the proof of its height, unless such a request is open.
     RequestStatus(PublicKey),
     Request {

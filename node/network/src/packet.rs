@@ -12,11 +12,6 @@ use replica::message::{GossipNotice, MESSAGE_BYTES_MAX, Message, NOTICE_IDS_MAX}
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The version of the peer protocol that adds [`Packet::Notice`], and envelopes on direct streams.
-pub const PACING_VERSION: u32 = 9;
-/// The version that adds the packets from [`Packet::Holds`] on, and feeds.
-pub const HEARTBEAT_VERSION: u32 = 10;
-
 /// Sets of votes that a router holds for one height.
 pub const SETS_MAX: usize = 32;
 /// The most bitmaps in a summary. They are those of the newest rounds.
@@ -24,6 +19,8 @@ pub const BITMAPS_MAX: usize = 128;
 const ABSENCE_BYTES_MAX: usize = 15 << 10;
 /// Proposals that a router holds for one height. Each may have 2 MiB.
 pub const PROPOSALS_MAX: usize = 4;
+/// Stands for the round of a proposal in a summary whose sender has named only the block.
+pub const UNKNOWN_ROUND: Round = Round(u32::MAX);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Packet {

@@ -66,7 +66,7 @@ impl TestPeer {
     /// The next vote that the node has forwarded, and not signed itself.
     pub async fn next_vote(&mut self, node: &SecretKey) -> SignedVote {
         self.first(|network, event| {
-            let Event::Gossip(gossip) = event else {
+            let Event::Delivered(gossip) = event else {
                 return None;
             };
             network.verdict(gossip.id, gossip.from, Verdict::Ignore);
@@ -81,7 +81,7 @@ impl TestPeer {
     /// The next message on a channel.
     pub async fn next_message(&mut self, channel: Channel) -> Vec<u8> {
         self.first(|network, event| {
-            let Event::Gossip(gossip) = event else {
+            let Event::Delivered(gossip) = event else {
                 return None;
             };
             network.verdict(gossip.id, gossip.from, Verdict::Ignore);

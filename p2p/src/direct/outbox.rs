@@ -23,7 +23,7 @@ pub(super) const WRITE_BYTES: usize = 16 << 10;
 /// What a node sends at the pace of the link, to a peer of [`crate::PACING_VERSION`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Bulk {
-    /// A part of an encoded envelope. The peer gets the whole one as [`crate::Event::Gossip`].
+    /// A part of an encoded envelope. The peer gets the whole one as [`crate::Event::Delivered`].
     Piece {
         /// Differs for each envelope.
         number: u64,

@@ -7,6 +7,7 @@ use std::{
     collections::HashMap,
     fmt,
     sync::{Arc, Mutex},
+    time::Instant,
 };
 
 /// The number of bytes after the payload that contain the edition. It distinguishes repeated publications of the same
@@ -87,14 +88,14 @@ pub(crate) fn message_id(topic: &str, data: &[u8]) -> MessageId {
 
 /// Identifies a publication on its channel.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub struct GossipId {
+pub struct DeliveryId {
     /// `None` for a message on a direct stream.
     hash: Option<[u8; 32]>,
     pub(crate) channel: Channel,
     pub(crate) bytes: usize,
 }
 
-impl GossipId {
+impl DeliveryId {
     pub(crate) fn new(id: &MessageId, channel: Channel, bytes: usize) -> Option<Self> {
         let hash = Some(id.0.as_slice().try_into().ok()?);
         Some(Self {
@@ -122,28 +123,28 @@ impl GossipId {
     }
 }
 
-impl fmt::Debug for GossipId {
+impl fmt::Debug for DeliveryId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.hash {
-            Some([a, b, c, d, ..]) => write!(f, "GossipId({a:02x}{b:02x}{c:02x}{d:02x})"),
-            None => f.write_str("GossipId(direct)"),
+            Some([a, b, c, d, ..]) => write!(f, "DeliveryId({a:02x}{b:02x}{c:02x}{d:02x})"),
+            None => f.write_str("DeliveryId(direct)"),
         }
     }
 }
 
-/// A received message that needs the node's [`Verdict`]. Keep its [`GossipPermit`] until the message is fully
+/// A received message that needs the node's [`Verdict`]. Keep its [`DeliveryPermit`] until the message is fully
 /// processed, even after the verdict.
 #[derive(Debug)]
-pub struct Gossip {
+pub struct Delivery {
     pub channel: Channel,
     /// The peer that forwarded the message. The content names the author.
     pub from: Peer,
     /// Identifies the message in the verdict.
-    pub id: GossipId,
+    pub id: DeliveryId,
     /// The content. It is not verified.
     pub data: Vec<u8>,
     /// Counts the message against the queue limits until it is dropped.
-    pub permit: GossipPermit,
+    pub permit: DeliveryPermit,
 }
 
 /// The node's decision about a gossip message.
@@ -226,9 +227,9 @@ type Loads = HashMap<(Channel, Group), Load>;
 
 /// Limits the messages that wait for the node, for each channel and group of peers. Clones share the limits.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct GossipLimiter(Arc<Mutex<Loads>>);
+pub(crate) struct DeliveryLimiter(Arc<Mutex<Loads>>);
 
-impl GossipLimiter {
+impl DeliveryLimiter {
     /// Reserves room for a message. Returns `None` if a group that the peer belongs to is at its limit.
     pub(crate) fn acquire(
         &self,
@@ -236,7 +237,7 @@ impl GossipLimiter {
         from: Peer,
         is_preferred: bool,
         bytes: usize,
-    ) -> Option<GossipPermit> {
+    ) -> Option<DeliveryPermit> {
         let mut loads = lock(&self.0);
         let max = channel.queue_max();
         let fits = |group: Group| {
@@ -249,12 +250,13 @@ impl GossipLimiter {
         for group in Group::of(from, is_preferred) {
             loads.entry((channel, group)).or_default().add(bytes);
         }
-        Some(GossipPermit {
+        Some(DeliveryPermit {
             limiter: self.clone(),
             channel,
             from,
             is_preferred,
             bytes,
+            arrived_at: Instant::now(),
         })
     }
 }
@@ -262,15 +264,16 @@ impl GossipLimiter {
 /// Counts a message against the limits of its channel and its sender until it is dropped. If the processing of a
 /// message continues elsewhere, pass the permit on.
 #[derive(Debug)]
-pub struct GossipPermit {
-    limiter: GossipLimiter,
+pub struct DeliveryPermit {
+    limiter: DeliveryLimiter,
     channel: Channel,
     from: Peer,
     is_preferred: bool,
     bytes: usize,
+    pub arrived_at: Instant,
 }
 
-impl Drop for GossipPermit {
+impl Drop for DeliveryPermit {
     fn drop(&mut self) {
         let mut loads = lock(&self.limiter.0);
         for group in Group::of(self.from, self.is_preferred) {

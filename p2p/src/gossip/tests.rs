@@ -12,14 +12,14 @@ fn an_id_names_topic_and_content() {
     let id = message_id("a", b"bc");
     assert_eq!(message_id("a", b"bc"), id);
     assert_ne!(message_id("ab", b"c"), id);
-    let named = GossipId::new(&id, Channel::Consensus, 2).expect("32 bytes");
+    let named = DeliveryId::new(&id, Channel::Consensus, 2).expect("32 bytes");
     assert_eq!(named.to_message_id(), Some(id));
 }
 
 /// A peer uses up its quarter. Others still get room until the channel's limit is reached. Released permits make room again.
 #[test]
 fn one_peer_cannot_use_all_room() {
-    let (limiter, channel) = (GossipLimiter::default(), Channel::Attestations);
+    let (limiter, channel) = (DeliveryLimiter::default(), Channel::Attestations);
     let max = channel.queue_max();
     let mut permits = Vec::new();
     for seed in 1..=4 {
@@ -41,7 +41,7 @@ fn one_peer_cannot_use_all_room() {
 
 #[test]
 fn strangers_leave_room_for_the_votes_of_validators() {
-    let (limiter, channel) = (GossipLimiter::default(), Channel::Consensus);
+    let (limiter, channel) = (DeliveryLimiter::default(), Channel::Consensus);
     let mut permits = Vec::new();
     for stranger in 1..=20 {
         while let Some(permit) = limiter.acquire(channel, peer(stranger), false, 1 << 20) {
@@ -55,7 +55,7 @@ fn strangers_leave_room_for_the_votes_of_validators() {
 #[test]
 fn bytes_count_too_and_the_largest_message_fits() {
     for channel in Channel::ALL {
-        let limiter = GossipLimiter::default();
+        let limiter = DeliveryLimiter::default();
         let first = limiter.acquire(channel, peer(1), true, channel.bytes_max());
         assert!(first.is_some(), "{channel}");
         let mut permits = Vec::new();

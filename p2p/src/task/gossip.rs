@@ -6,7 +6,7 @@ use crate::{
     direct::DirectEvent,
     event::Event,
     faults::Fault,
-    gossip::{Channel, EDITION_BYTES, Gossip, GossipId, PublishOutcome, Verdict},
+    gossip::{Channel, Delivery, DeliveryId, EDITION_BYTES, PublishOutcome, Verdict},
     metrics::{add, add_bytes},
     peer::Peer,
 };
@@ -39,7 +39,7 @@ struct Bucket {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-enum Pace {
+enum MessageRate {
     Fine,
     TooFast,
     Flood,
@@ -53,7 +53,7 @@ impl Rates {
         }
     }
 
-    fn count(&mut self, peer: PeerId, now: Instant) -> Pace {
+    fn count(&mut self, peer: PeerId, now: Instant) -> MessageRate {
         let full = self.per_second * BURST_SECONDS;
         let bucket = self.buckets.entry(peer).or_insert(Bucket {
             tokens: full,
@@ -63,11 +63,11 @@ impl Rates {
         bucket.filled = now;
         bucket.tokens = (bucket.tokens + passed * self.per_second).min(full) - 1.0;
         if bucket.tokens >= 0.0 {
-            Pace::Fine
+            MessageRate::Fine
         } else if bucket.tokens > -full {
-            Pace::TooFast
+            MessageRate::TooFast
         } else {
-            Pace::Flood
+            MessageRate::Flood
         }
     }
 
@@ -164,7 +164,7 @@ impl Task {
                 let Some(channel) = self.topics.get(&message.topic).copied() else {
                     return;
                 };
-                let id = GossipId::new(&message_id, channel, message.data.len());
+                let id = DeliveryId::new(&message_id, channel, message.data.len());
                 if !id.is_some_and(|id| self.deliver(propagation_source, id, message.data)) {
                     add(&self.shared.counters.gossip_dropped, 1);
                     self.gossipsub(channel).report_message_validation_result(
@@ -205,7 +205,7 @@ impl Task {
             DirectEvent::Acknowledged(source, probe) => {
                 // The queue of events must keep room for the others. A lost one is probed again.
                 let has_room = self.events.capacity() > self.events.max_capacity() / 2;
-                if self.count_frame(source) == Pace::Fine
+                if self.count_frame(source) == MessageRate::Fine
                     && has_room
                     && let Some(peer) = self.announce(source)
                 {
@@ -228,24 +228,24 @@ impl Task {
     }
 
     /// Counts something that a peer has sent against its rate, and penalizes a flood.
-    fn count_frame(&mut self, source: PeerId) -> Pace {
+    fn count_frame(&mut self, source: PeerId) -> MessageRate {
         let pace = self.rates.count(source, Instant::now());
-        if pace == Pace::Flood {
+        if pace == MessageRate::Flood {
             self.penalize(source, Fault::Flood);
         }
         pace
     }
 
     fn deliver_direct(&mut self, source: PeerId, channel: Channel, data: Vec<u8>) {
-        if !self.deliver(source, GossipId::direct(channel, data.len()), data) {
+        if !self.deliver(source, DeliveryId::direct(channel, data.len()), data) {
             add(&self.shared.counters.gossip_dropped, 1);
         }
     }
 
     /// Passes a message to the node. Returns false if the message must be dropped.
-    fn deliver(&mut self, source: PeerId, id: GossipId, mut data: Vec<u8>) -> bool {
+    fn deliver(&mut self, source: PeerId, id: DeliveryId, mut data: Vec<u8>) -> bool {
         add(&self.shared.counters.gossip_in_messages, 1);
-        if self.drops_messages_from(&source) || self.count_frame(source) != Pace::Fine {
+        if self.drops_messages_from(&source) || self.count_frame(source) != MessageRate::Fine {
             return false;
         }
         let Some(from) = self.announce(source) else {
@@ -263,14 +263,14 @@ impl Task {
         let Some(permit) = permit else {
             return false;
         };
-        let gossip = Gossip {
+        let gossip = Delivery {
             channel,
             from,
             id,
             data,
             permit,
         };
-        self.send_event(Event::Gossip(gossip))
+        self.send_event(Event::Delivered(gossip))
     }
 
     /// Reads more slowly from a stranger that keeps sending what the node does not use.
@@ -280,7 +280,7 @@ impl Task {
         }
     }
 
-    pub(super) fn on_verdict(&mut self, id: GossipId, from: Peer, verdict: Verdict, to: &[Peer]) {
+    pub(super) fn on_verdict(&mut self, id: DeliveryId, from: Peer, verdict: Verdict, to: &[Peer]) {
         let acceptance = match verdict {
             Verdict::Accept => MessageAcceptance::Accept,
             Verdict::Keep | Verdict::Ignore => MessageAcceptance::Ignore,
@@ -325,20 +325,20 @@ mod tests {
         let mut rates = Rates::new(&Limits::default());
         let (peer, now) = (PeerId::random(), Instant::now());
         let mut count = |n: usize, now| {
-            let mut last = Pace::Fine;
+            let mut last = MessageRate::Fine;
             for _ in 0..n {
                 last = rates.count(peer, now);
             }
             last
         };
-        assert_eq!(count(20_000, now), Pace::Fine, "a burst");
-        assert_eq!(count(1, now), Pace::TooFast);
+        assert_eq!(count(20_000, now), MessageRate::Fine, "a burst");
+        assert_eq!(count(1, now), MessageRate::TooFast);
         let later = now + Duration::from_secs(1);
-        assert_eq!(count(9_999, later), Pace::Fine, "a second's worth");
-        assert_eq!(count(19_999, later), Pace::TooFast);
-        assert_eq!(count(2, later), Pace::Flood);
+        assert_eq!(count(9_999, later), MessageRate::Fine, "a second's worth");
+        assert_eq!(count(19_999, later), MessageRate::TooFast);
+        assert_eq!(count(2, later), MessageRate::Flood);
         let other = rates.count(PeerId::random(), later);
-        assert_eq!(other, Pace::Fine, "other peers are not affected");
+        assert_eq!(other, MessageRate::Fine, "other peers are not affected");
         rates.remove_idle(later + Duration::from_secs(10));
         assert!(rates.buckets.is_empty());
     }
@@ -348,7 +348,7 @@ mod tests {
         let mut rates = Rates::new(&Limits::default());
         let (peer, now) = (PeerId::random(), Instant::now());
         for _ in 0..100_000 {
-            assert_eq!(rates.count(peer, now), Pace::Fine);
+            assert_eq!(rates.count(peer, now), MessageRate::Fine);
             rates.refund(peer);
         }
     }

@@ -26,7 +26,7 @@ use std::{
     sync::Arc,
     time::{Duration, Instant},
 };
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 
 /// The maximum number of unanswered requests from the node to one peer, including those that the node no longer waits
 /// for.
@@ -68,6 +68,8 @@ struct Incoming {
     /// `None` once the answer was handed over.
     channel: Option<ResponseChannel<Vec<u8>>>,
     bytes: usize,
+    /// Dropping it ends [`Reply::ended`].
+    _is_open: watch::Sender<()>,
 }
 
 /// The node's answer to a request; `None` if the node refuses.
@@ -269,6 +271,7 @@ impl Task {
         {
             return refused(self);
         }
+        let (open, is_open) = watch::channel(());
         let (request, bytes_wanted) = match codec::decode(bytes, bytes.len()) {
             Ok(WireRequest::Node(request)) if request.is_bounded() => (request, None),
             Ok(WireRequest::Sized { request, bytes }) if request.is_bounded() => {
@@ -276,7 +279,7 @@ impl Task {
             }
             Ok(WireRequest::Peers) => {
                 let answer = codec::encode(&WireResponse::Peers(self.peers_for(&id)));
-                self.register(id, request_id, channel);
+                self.register(id, request_id, channel, open);
                 self.answer(request_id, answer);
                 return;
             }
@@ -292,13 +295,14 @@ impl Task {
                 request: request.clone(),
                 bytes_wanted,
                 answer,
+                is_open,
             },
             request,
         };
         if !self.send_event(event) {
             return refused(self);
         }
-        self.register(id, request_id, channel);
+        self.register(id, request_id, channel, open);
         let limited = tokio::time::timeout(self.requests.timeout, answered);
         let request_bytes = bytes.len();
         self.requests.answers.push(Box::pin(async move {
@@ -310,11 +314,18 @@ impl Task {
         }));
     }
 
-    fn register(&mut self, peer: PeerId, id: InboundRequestId, channel: ResponseChannel<Vec<u8>>) {
+    fn register(
+        &mut self,
+        peer: PeerId,
+        id: InboundRequestId,
+        channel: ResponseChannel<Vec<u8>>,
+        open: watch::Sender<()>,
+    ) {
         let incoming = Incoming {
             peer,
             channel: Some(channel),
             bytes: 0,
+            _is_open: open,
         };
         self.requests.incoming.insert(id, incoming);
     }

@@ -243,7 +243,7 @@ async fn gossip_that_is_too_short_is_dropped() {
             tokio::select! {
                 _ = hostile.select_next_some() => {}
                 event = events.recv() => match event {
-                    Some(Event::Gossip(gossip)) => return gossip.data,
+                    Some(Event::Delivered(gossip)) => return gossip.data,
                     other => panic!("{other:?}"),
                 },
             }
@@ -277,7 +277,7 @@ async fn a_flood_of_gossip_is_blocked() {
             tokio::select! {
                 _ = hostile.select_next_some() => {}
                 event = events.recv() => match event {
-                    Some(Event::Gossip(_)) => {}
+                    Some(Event::Delivered(_)) => {}
                     Some(Event::Disconnected { .. }) => return,
                     other => panic!("{other:?}"),
                 },

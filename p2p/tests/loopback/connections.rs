@@ -187,7 +187,7 @@ async fn dialling_each_other_at_once_is_one_peer() {
         p2p::PublishOutcome::Sent
     );
     match b.next().await {
-        Event::Gossip(gossip) => assert_eq!(gossip.data, b"x"),
+        Event::Delivered(gossip) => assert_eq!(gossip.data, b"x"),
         other => panic!("{other:?}"),
     }
     assert_eq!(a.peers(), [b.peer()]);

@@ -193,7 +193,7 @@ async fn the_forwarder_is_named() {
     b.expect_gossip(b"news", Verdict::Accept).await;
     let from = c
         .wait("news", |event| match event {
-            Event::Gossip(gossip) => Some(gossip.from),
+            Event::Delivered(gossip) => Some(gossip.from),
             _ => None,
         })
         .await;
@@ -233,6 +233,6 @@ async fn a_peer_without_gossip_can_send_requests() {
     });
     reply.await.send(Response::Root(None));
     let received = std::iter::from_fn(|| silent.events.try_recv().ok());
-    let gossip = received.filter(|event| matches!(event, Event::Gossip(_)));
+    let gossip = received.filter(|event| matches!(event, Event::Delivered(_)));
     assert_eq!(gossip.count(), 0);
 }

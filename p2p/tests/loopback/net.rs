@@ -2,7 +2,7 @@
 
 use crate::free_ports::free_ports;
 use ledger::{hash::ChainId, keys::SecretKey};
-use p2p::{Config, Event, Gossip, Multiaddr, Network, Peer, PeerInfo, Verdict};
+use p2p::{Config, Delivery, Event, Multiaddr, Network, Peer, PeerInfo, Verdict};
 use std::time::Duration;
 use tokio::{sync::mpsc, time::Instant};
 
@@ -99,9 +99,9 @@ impl Node {
         .await;
     }
 
-    pub async fn gossip(&mut self) -> Gossip {
+    pub async fn gossip(&mut self) -> Delivery {
         self.wait("gossip", |event| match event {
-            Event::Gossip(gossip) => Some(gossip),
+            Event::Delivered(gossip) => Some(gossip),
             _ => None,
         })
         .await

@@ -107,7 +107,7 @@ async fn a_node_that_reads_no_events_loses_only_gossip() {
         match a.next().await {
             Event::Connected { peer } => events.push(("came", peer)),
             Event::Disconnected { peer } => events.push(("went", peer)),
-            Event::Gossip(message) => {
+            Event::Delivered(message) => {
                 assert_eq!(message.from, b.peer());
                 gossip += 1;
             }

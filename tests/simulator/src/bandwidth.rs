@@ -89,6 +89,16 @@ impl Simulation {
         }
     }
 
+    /// Whether the answer to a request waits at a bottleneck.
+    pub(super) fn has_queued_answer(&self, from: usize, to: usize, request: u64) -> bool {
+        let queues = self
+            .bottlenecks
+            .values()
+            .filter_map(|one| one.queues.get(&(from, to, true)));
+        let is_it = |queued: &QueuedPacket| matches!(queued.packet, Packet::Answer(number, _) if number == request);
+        queues.flatten().any(is_it)
+    }
+
     /// Gives the next flow of a bottleneck its turn.
     pub(super) fn send_segment(&mut self, number: usize) {
         let bottleneck = self.bottlenecks.entry(number).or_default();
@@ -123,6 +133,9 @@ impl Simulation {
         let took_us = bytes * 8_000_000 / bottleneck.bits_per_second;
         self.record_sent(from, bytes);
         for (packet, delay_us) in arrivals {
+            if let Packet::Answer(request, _) = packet {
+                self.end_answer(from, request);
+            }
             self.schedule(took_us + delay_us, Event::Arrive { from, to, packet });
         }
         self.schedule(took_us, Event::SendSegment(number));

@@ -5,7 +5,7 @@
 
 use super::{Event, Simulation, Violation, network::Link, sync::micros};
 use ledger::keys::PublicKey;
-use node_network::{HEARTBEAT_VERSION, Needs, NetworkInput, PeerLink, peers_pause};
+use node_network::{Needs, NetworkInput, PeerLink, RELAYING_VERSION, peers_pause};
 
 /// Releases that speak only earlier versions have no direct streams.
 const DIRECT_VERSION: u32 = 6;
@@ -22,7 +22,7 @@ impl Simulation {
                 continue;
             }
             let number = self.next_number();
-            let protocol = self.older_protocol(a, b).unwrap_or(HEARTBEAT_VERSION);
+            let protocol = self.older_protocol(a, b).unwrap_or(RELAYING_VERSION);
             for (node, peer) in [(a, b), (b, a)] {
                 let link = PeerLink {
                     key: self.nodes[peer].public_key,

@@ -1,7 +1,8 @@
 //! Drives each node's [`NetworkCore`], as the runtime of a real node does.
 
 use super::{
-    Event, Simulation, Violation, fetching::Fetch, gossip::GossipPayload, network::Packet,
+    Event, Simulation, Violation, answers::OpenAnswer, fetching::Fetch, gossip::GossipPayload,
+    network::Packet,
 };
 use ledger::{
     hash::ChainId,
@@ -27,6 +28,8 @@ pub(super) struct Driver {
     pub requests: BTreeMap<u64, RequestId>,
     /// The last request for the replica, when it was first sent, and how often since.
     pub repeated: Option<((PublicKey, Wanted), u64, u64)>,
+    /// The requests of peers whose answers are not written yet, by their tickets.
+    pub answers: BTreeMap<u64, OpenAnswer>,
     pub seen_gossip: BTreeSet<u64>,
     tick_at: Option<Duration>,
 }
@@ -40,6 +43,7 @@ impl Driver {
             has_due_report: false,
             requests: BTreeMap::new(),
             repeated: None,
+            answers: BTreeMap::new(),
             seen_gossip: BTreeSet::new(),
             tick_at: None,
         }
@@ -102,6 +106,13 @@ impl Simulation {
                 NetworkEffect::PublishEnvelope(to, bytes) => {
                     self.publish(node, &to, &GossipPayload::Envelope(bytes))
                 }
+                NetworkEffect::PublishMessage(..) if self.withholds(node) => {}
+                NetworkEffect::PublishMessage(to, message) => {
+                    self.publish(node, &to, &GossipPayload::Message(message.into()))
+                }
+                NetworkEffect::AnswerTurn { ticket, bytes_max } => {
+                    self.answer_in_turn(node, ticket, bytes_max)
+                }
                 NetworkEffect::RequestStatus(peer) => self.request_status(node, peer),
                 NetworkEffect::Request {
                     id,
@@ -140,7 +151,7 @@ impl Simulation {
         Ok(for_replica)
     }
 
-    fn drive_later(&mut self, node: usize, after_us: u64, input: NetworkInput) {
+    pub(super) fn drive_later(&mut self, node: usize, after_us: u64, input: NetworkInput) {
         let started = self.nodes[node].started;
         self.schedule(
             after_us,
@@ -166,13 +177,6 @@ impl Simulation {
                 for to in self.nodes_of(&peer) {
                     let packet = Packet::Greeting(self.next_number(), needs.clone());
                     self.send_reliably(node, to, packet);
-                }
-            }
-            Route::Gossip { to, packet, .. } => {
-                if let node_network::Packet::Message(message) = &*packet
-                    && !self.withholds(node)
-                {
-                    self.publish(node, &to, &GossipPayload::Message(message.clone().into()));
                 }
             }
         }

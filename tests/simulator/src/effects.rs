@@ -18,21 +18,17 @@ impl Simulation {
     /// Gives a replica an input, unless it is a message that a real node would filter out.
     pub(super) fn step_filtered(&mut self, node: usize, input: Input) -> Result<(), Violation> {
         match input {
-            Input::Message { from, message } => {
-                self.receive_message(node, from, message, false).map(drop)
-            }
+            Input::Message { from, message } => self.receive_message(node, from, message),
             input => self.step(node, input),
         }
     }
 
-    /// Returns whether the message was new, and signed by those who may sign it.
     pub(super) fn receive_message(
         &mut self,
         node: usize,
         from: PublicKey,
         message: Message,
-        by_gossip: bool,
-    ) -> Result<bool, Violation> {
+    ) -> Result<(), Violation> {
         let now = self.now(node);
         let Node {
             replica: Some(replica),
@@ -40,7 +36,7 @@ impl Simulation {
             ..
         } = &mut self.nodes[node]
         else {
-            return Ok(false);
+            return Ok(());
         };
         let current = replica.state().height().next();
         let is_forged = match &message {
@@ -49,9 +45,7 @@ impl Simulation {
         };
         if is_forged || message.height() > current.next() {
             // The replica must handle these itself.
-            return self
-                .step(node, Input::Message { from, message })
-                .map(|()| false);
+            return self.step(node, Input::Message { from, message });
         }
         let sets = replica.state().validators();
         let set = match message.height().cmp(&current) {
@@ -68,19 +62,12 @@ impl Simulation {
         }
         if is_relayed {
             let packet = Packet::Message(message.clone());
-            self.drive_from_replica(
-                node,
-                NetworkInput::Packet {
-                    from,
-                    packet,
-                    by_gossip,
-                },
-            )?;
+            self.drive_from_replica(node, NetworkInput::Packet { from, packet })?;
         }
         if is_wanted || self.world.unfiltered {
             self.step(node, Input::Message { from, message })?;
         }
-        Ok(is_relayed)
+        Ok(())
     }
 
     /// Lets a replica do something, if it runs, and carries out its effects.

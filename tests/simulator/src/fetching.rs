@@ -2,7 +2,7 @@
 
 use super::{
     Event, Simulation, Violation,
-    network::{Answer, Packet, bytes_of},
+    network::{Answer, Packet},
 };
 use ledger::{block::CommittedBlock, keys::PublicKey, units::Height};
 use node_network::{Fetched, Heartbeat, NetworkInput, OwnStatus, RequestId, STATUS_EVERY, Wanted};
@@ -169,36 +169,7 @@ impl Simulation {
         self.drive(node, NetworkInput::OwnStatus(own))
     }
 
-    /// Answers a request, with no more blocks and transactions than the node's core allows.
-    pub(super) fn answer(&mut self, node: usize, asker: usize, wanted: Fetch) -> Option<Answer> {
-        if !matches!(
-            wanted,
-            Fetch::Data(Wanted::Blocks { .. } | Wanted::Bodies(_))
-        ) {
-            return self.read_answer(node, wanted);
-        }
-        let asker = self.nodes[asker].public_key;
-        let now = self.elapsed();
-        let bytes_max = self.nodes[node].driver.core.answer_bytes_max(&asker, now);
-        if bytes_max == 0 {
-            return Some(Answer::Data(Fetched::Failed));
-        }
-        let mut answer = self.read_answer(node, wanted)?;
-        if let Answer::Data(fetched) = &mut answer {
-            while bytes_of(fetched) > bytes_max {
-                match fetched {
-                    Fetched::Blocks(blocks) if blocks.len() > 1 => _ = blocks.pop(),
-                    Fetched::Bodies(bodies) if bodies.len() > 1 => _ = bodies.pop(),
-                    _ => break,
-                }
-            }
-            let core = &mut self.nodes[node].driver.core;
-            core.record_answer(&asker, bytes_of(fetched), now);
-        }
-        Some(answer)
-    }
-
-    fn read_answer(&mut self, node: usize, wanted: Fetch) -> Option<Answer> {
+    pub(super) fn read_answer(&mut self, node: usize, wanted: Fetch) -> Option<Answer> {
         let disk = &self.nodes[node].disk;
         let replica = self.nodes[node].replica.as_ref();
         Some(match wanted {

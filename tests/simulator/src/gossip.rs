@@ -1,7 +1,7 @@
 //! Receives envelopes, and models gossipsub.
 //!
 //! A published message goes to the peers that the core names. Each takes its first copy, and
-//! forwards it to its peers of earlier releases if its core says so. The simulation remembers what
+//! forwards an envelope to its peers of earlier releases if its core says so. The simulation remembers what
 //! each envelope contains, so that no signature is verified twice.
 
 use super::{Simulation, Violation, network::Packet};
@@ -53,8 +53,7 @@ impl Simulation {
         let peer = self.nodes[from].public_key;
         let is_forwarded = match payload {
             GossipPayload::Message(message) => {
-                self.receive_message(to, peer, Message::clone(message), true)?
-                    && self.nodes[to].driver.core.forwards_gossip_of(&peer)
+                return self.receive_message(to, peer, Message::clone(message));
             }
             GossipPayload::Envelope(bytes) => self.receive_envelope(from, to, bytes, false)?,
         };
@@ -108,8 +107,8 @@ impl Simulation {
         let peer = self.nodes[from].public_key;
         let core = &mut self.nodes[to].driver.core;
         if is_direct {
-            core.remember_direct(envelope.signature);
-        } else if core.is_copy_of_direct(&envelope.signature) {
+            core.direct_envelopes.remember(envelope.signature);
+        } else if core.direct_envelopes.take_copy(&envelope.signature) {
             return Ok(false);
         }
         let (id, epoch) = (envelope.id, envelope.epoch);

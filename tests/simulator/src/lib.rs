@@ -5,13 +5,14 @@
 //!
 //! - The world: `world` has the settings, `topology` the links, `swarm` chooses them from a seed, `findings` runs many.
 //! - A node: `effects` drives its replica and `sync` its state machines of sync, beside `disk`,
-//!   `clocks`, `machines`, `fetching` and `snapshots`. All that it sends goes through `network` and
+//!   `clocks`, `machines`, `fetching`, `answers` and `snapshots`. All that it sends goes through `network` and
 //!   `bandwidth`, as its network core decides (`driver`, `connections`, `gossip`).
 //! - What happens to it: `clients`, `load`, `programs`, `upgrades`, `partitions`, `crashes`,
-//!   `malicious`, `lies` and `relays`.
+//!   `freezes`, `malicious`, `lies` and `relays`.
 //! - The checks: `chain`, `accepted`, `statuses`, `pictures` and `recovery`.
 
 mod accepted;
+mod answers;
 mod bandwidth;
 mod chain;
 mod clients;
@@ -23,6 +24,7 @@ mod driver;
 mod effects;
 mod fetching;
 mod findings;
+mod freezes;
 mod gossip;
 mod lies;
 mod load;
@@ -47,6 +49,7 @@ mod world;
 
 pub use bandwidth::Bandwidth;
 pub use findings::{Failure, Findings, run_seed};
+pub use freezes::Freezes;
 pub use lies::Lies;
 pub use load::{Load, LoadReport};
 pub use machines::Hardware;
@@ -121,6 +124,10 @@ enum Event {
         started: u64,
         input: Input,
     },
+    GiveUpAnswer {
+        node: usize,
+        ticket: u64,
+    },
     ReportPeers(usize),
     ReportStatus {
         node: usize,
@@ -146,6 +153,7 @@ enum Event {
     Misbehave,
     ChangeLinks,
     JumpClocks,
+    Freeze,
     EndFaults,
 }
 
@@ -334,6 +342,9 @@ impl Simulation {
         ] {
             simulation.schedule(0, event);
         }
+        if let Some(freezes) = world.freezes {
+            simulation.schedule(freezes.every_ms * 1_000, Event::Freeze);
+        }
         Ok(simulation)
     }
 
@@ -396,6 +407,7 @@ impl Simulation {
             Event::Drive { node, input, .. } => self.drive(node, input)?,
             Event::FromCore { node, started, .. } if self.nodes[node].started != started => {}
             Event::FromCore { node, input, .. } => self.step(node, input)?,
+            Event::GiveUpAnswer { node, ticket } => self.give_up_answer(node, ticket),
             Event::ReportPeers(node) => self.report_peers(node)?,
             Event::ReportStatus { node, started } => self.report_status(node, started)?,
             Event::Resume(_) => {}
@@ -410,6 +422,7 @@ impl Simulation {
             Event::Misbehave => self.misbehave_again(),
             Event::ChangeLinks => self.change_links_again()?,
             Event::JumpClocks => self.jump_clocks(),
+            Event::Freeze => self.freeze_again(),
             Event::EndFaults => self.end_faults(),
         }
         Ok(())

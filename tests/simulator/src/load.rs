@@ -26,6 +26,8 @@ pub struct Load {
     /// The transactions of each sender, and how many of them it has pending at most.
     pub transactions: u64,
     pub in_flight: u64,
+    /// The most that each sender submits in a second.
+    pub per_second: u64,
     /// The bytes that each transaction has besides one transfer.
     pub extra_bytes: u64,
 }
@@ -37,6 +39,7 @@ impl Load {
         first_node: 0,
         transactions: 2_500,
         in_flight: 1_000,
+        per_second: u64::MAX,
         extra_bytes: 0,
     };
 }
@@ -52,7 +55,10 @@ pub struct LoadReport {
     pub overhead_percent: u64,
     /// The bytes that a validator has sent for each committed transaction, on average.
     pub validator_bytes_per_transaction: u64,
-    /// The longest that a correct observer has taken to commit a block after the first node did.
+    /// The longest that one of its transactions has waited for a block.
+    pub wait_ms_max: u64,
+    /// The longest that an observer has taken to commit a block after the first node did. Faulty
+    /// relays, and nodes that are slow or may freeze, are left out.
     pub lag_ms_max: u64,
     /// The longest that the ordinary client has waited for a payment through the first node.
     pub payment_ms_max: u64,
@@ -68,8 +74,8 @@ pub struct LoadReport {
 
 #[derive(Debug, Default)]
 pub(super) struct LoadProgress {
-    /// The sender of each of its transactions that is in no block yet.
-    pending: BTreeMap<TxId, usize>,
+    /// The sender of each of its transactions that is in no block yet, and when it was sent.
+    pending: BTreeMap<TxId, (usize, u64)>,
     sent: BTreeMap<usize, u64>,
     committed: BTreeMap<usize, u64>,
     committed_bytes: u64,
@@ -147,6 +153,7 @@ impl Simulation {
             overhead_percent: bytes_sent * 100 / needed_bytes.max(1),
             payment_ms_max: payment_ms_max.max(open_payment_us / 1000),
             validator_bytes_per_transaction: validator_bytes_sent / validators / committed.max(1),
+            wait_ms_max: progress.report.wait_ms_max,
             lag_ms_max: progress.report.lag_ms_max,
             pictures: report.snapshot_heights,
             reports: report.pictures,
@@ -168,13 +175,21 @@ impl Simulation {
             let progress = self.load.get_or_insert_default();
             let sent = progress.sent.entry(sender).or_default();
             let committed = progress.committed.get(&sender).copied().unwrap_or(0);
-            let nonces = *sent..load.transactions.min(committed + load.in_flight);
+            let allowed = sent.saturating_add(load.per_second / (1_000_000 / REFILL_EVERY_US));
+            let nonces = *sent
+                ..allowed
+                    .min(load.transactions)
+                    .min(committed + load.in_flight);
             *sent = nonces.end;
             let key = key(BULK_ACCOUNTS_FROM + sender);
             let sign = |nonce| self.signed(&key, Nonce(nonce), Height(u64::MAX), operations(load));
             let transactions: Vec<_> = nonces.map(sign).collect();
             let pending = &mut self.load.get_or_insert_default().pending;
-            pending.extend(transactions.iter().map(|one| (one.id(), sender)));
+            pending.extend(
+                transactions
+                    .iter()
+                    .map(|one| (one.id(), (sender, self.now_us))),
+            );
             self.submit_all(load.first_node + sender, transactions)?;
         }
         if self.load.get_or_insert_default().payment.is_none() {
@@ -214,8 +229,11 @@ impl Simulation {
 
     /// Records that a node has not had this block until now.
     pub(super) fn record_lag(&mut self, node: usize, height: Height) {
-        let is_observer =
-            node >= self.world.genesis_validators() && !self.world.is_faulty_relay(node);
+        let world = &self.world;
+        let is_observer = (world.genesis_validators()..world.nodes - world.slow_nodes)
+            .contains(&node)
+            && !world.is_faulty_relay(node)
+            && !world.freezes.is_some_and(|freezes| freezes.includes(node));
         if let Some(progress) = self.load.as_mut().filter(|_| is_observer)
             && let Some(first_us) = progress.committed_at_us.get(&height)
         {
@@ -228,16 +246,17 @@ impl Simulation {
         let Some(progress) = &mut self.load else {
             return;
         };
-        progress
-            .committed_at_us
-            .insert(block.header.height, self.now_us);
         let report = &mut progress.report;
         for signed in &block.transactions {
             let id = signed.id();
             if let Some((_, at_us)) = progress.payment.take_if(|(open, _)| *open == id) {
                 report.payment_ms_max = report.payment_ms_max.max((self.now_us - at_us) / 1000);
             }
-            if let Some(sender) = progress.pending.remove(&id) {
+            if let Some((sender, at_us)) = progress.pending.remove(&id) {
+                report.wait_ms_max = report.wait_ms_max.max((self.now_us - at_us) / 1000);
+                progress
+                    .committed_at_us
+                    .insert(block.header.height, self.now_us);
                 *progress.committed.entry(sender).or_default() += 1;
                 progress.committed_bytes += codec::encode(signed).len() as u64;
                 let gap_us =

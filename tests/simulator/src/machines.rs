@@ -4,7 +4,7 @@
 //! reads of the scratch file would have taken. What it has sent leaves when that time is over, its
 //! timers start then, and what arrives meanwhile waits.
 
-use super::{Event, Random, Simulation, World};
+use super::{Event, Random, Simulation, World, sync::micros};
 use ledger::{
     state::{
         State,
@@ -12,6 +12,7 @@ use ledger::{
     },
     test_chain::state_memory,
 };
+use node_network::{NetworkInput, OWN_DELAY_MAX};
 use replica::Stopwatch;
 use std::{
     collections::VecDeque,
@@ -86,7 +87,8 @@ pub(super) struct Machine {
     /// The work before the current step. The simulation's own reads of a state take no time.
     work_before_us: u64,
     busy_until_us: u64,
-    waiting: VecDeque<Event>,
+    /// Each with the time of its arrival.
+    waiting: VecDeque<(Event, u64)>,
 }
 
 impl Machine {
@@ -167,6 +169,7 @@ impl Simulation {
             | Event::Timer { node, .. }
             | Event::Drive { node, .. }
             | Event::FromCore { node, .. }
+            | Event::ReportPeers(node)
             | Event::ReportStatus { node, .. } => node,
             _ => return Some(event),
         };
@@ -176,7 +179,10 @@ impl Simulation {
                 busy_us => self.schedule(busy_us, Event::Resume(node)),
             }
         }
-        self.nodes[node].machine.waiting.push_back(event);
+        self.nodes[node]
+            .machine
+            .waiting
+            .push_back((event, self.now_us));
         self.waiting_events += 1;
         None
     }
@@ -193,6 +199,11 @@ impl Simulation {
         if !waiting.is_empty() {
             self.schedule(busy_us, Event::Resume(node));
         }
-        event
+        let (event, arrived_us) = event?;
+        if self.now_us > arrived_us + micros(OWN_DELAY_MAX) {
+            // This input has no effects.
+            let _ = self.step_core(node, NetworkInput::Overloaded);
+        }
+        Some(event)
     }
 }

@@ -157,7 +157,7 @@ impl Simulation {
             packet,
             Packet::Consensus(_)
                 | Packet::Gossip(..)
-                | Packet::Envelopes(_)
+                | Packet::Envelopes(Transmission::Piece { .. })
                 | Packet::UpgradeApproval(_)
         );
         let receiver = &self.nodes[to];
@@ -177,14 +177,7 @@ impl Simulation {
                     self.record_heartbeat(to, from, heartbeat);
                 }
                 let from = self.nodes[from].public_key;
-                self.drive(
-                    to,
-                    NetworkInput::Packet {
-                        from,
-                        packet,
-                        by_gossip: false,
-                    },
-                )
+                self.drive(to, NetworkInput::Packet { from, packet })
             }
             Packet::Greeting(number, needs) => {
                 self.receive_greeting(from, to, number, needs);
@@ -196,13 +189,7 @@ impl Simulation {
                 self.drive(to, NetworkInput::Acknowledged { from, probe })
             }
             Packet::UpgradeApproval(approval) => self.receive_approval(to, approval),
-            Packet::Request(number, wanted) => {
-                let answer = self.answer(to, from, wanted);
-                if let Some(answer) = answer.and_then(|answer| self.falsify_answer(to, answer)) {
-                    self.send(to, from, Packet::Answer(number, answer));
-                }
-                Ok(())
-            }
+            Packet::Request(number, wanted) => self.receive_request(to, from, number, wanted),
             Packet::AnswerPart(number, bytes) => self.receive_answer_part(to, number, bytes),
             Packet::Answer(number, answer) => self.receive_answer(from, to, number, answer),
         }

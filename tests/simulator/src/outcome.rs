@@ -59,6 +59,7 @@ pub struct RunSummary {
     /// How often the links between two groups became slow.
     pub slow_links: u64,
     pub clock_jumps: u64,
+    pub freezes: u64,
     /// Envelopes that came from another node than their validator, and those of followers that a node adopted.
     pub relayed_envelopes: u64,
     pub adoptions: u64,
@@ -85,7 +86,7 @@ pub struct RunSummary {
 
 impl RunSummary {
     /// What a swarm adds up, to show that its worlds did have their faults.
-    pub fn counts(&self) -> [(&'static str, u64); 32] {
+    pub fn counts(&self) -> [(&'static str, u64); 33] {
         [
             ("worlds", 1),
             ("steps", self.steps),
@@ -99,6 +100,7 @@ impl RunSummary {
             ("one-way partitions", self.one_way_partitions),
             ("slow links", self.slow_links),
             ("clock jumps", self.clock_jumps),
+            ("freezes", self.freezes),
             ("seconds of slow execution", self.executing_ms / 1000),
             ("relayed envelopes", self.relayed_envelopes),
             ("adopted envelopes", self.adoptions),

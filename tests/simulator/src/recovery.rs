@@ -81,6 +81,7 @@ impl Simulation {
             one_way_partitions: false,
             slow_links: false,
             clock_jumps: false,
+            freezes: None,
             crash_every: None,
             wipe_percent: 0,
             outage: None,

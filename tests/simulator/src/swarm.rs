@@ -3,7 +3,7 @@
 //! Each kind of fault is left out of many worlds (swarm testing; Groce and others, 2012). With all
 //! of them always on, one would hide another: a chain that crashes stop never gets to its upgrade.
 
-use super::{Hardware, Lies, Malice, Outage, Random, RelayFault, Topology, World};
+use super::{Freezes, Hardware, Lies, Malice, Outage, Random, RelayFault, Topology, World};
 use replica::mempool::Limits;
 
 /// Small networks are chosen most. They are cheap, and one faulty validator weighs most in them.
@@ -81,6 +81,12 @@ impl World {
         world.message_us = random.pick(&[0, 0, 0, 200]);
         world.older_peer = random.chance(20).then(|| random.pick(&[4, 8, 9]));
         world.choose_topology(random);
+        world.freezes = random.chance(25).then(|| Freezes {
+            first_node: 0,
+            nodes: world.nodes,
+            every_ms: random.pick(&[300, 1_000, 3_000]),
+            lasts_ms: random.pick(&[400, 2_000, 6_000]),
+        });
         world
     }
 

@@ -11,6 +11,9 @@ pub enum Topology {
     },
     /// The first validators each reach only an observer of their own. All other nodes reach each other.
     Sentries,
+    /// Each validator reaches only two observers of its own: one of the first, and one of as many
+    /// after them. These sentries reach each other, and further observers reach only them.
+    SentryPairs,
     /// The correct nodes form a random tree, and each node dials `degree - 1` more of all nodes.
     Random {
         degree: usize,
@@ -47,6 +50,13 @@ impl World {
                     .filter(|(a, b)| *b >= guarded || *a == validators + *b)
                     .for_each(|(a, b)| connect(a, b));
             }
+            Topology::SentryPairs => {
+                let sentries = validators..3 * validators;
+                let is_own = |a: usize, b: usize| sentries.contains(&a) && a % validators == b;
+                pairs
+                    .filter(|(a, b)| sentries.contains(b) || is_own(*a, *b))
+                    .for_each(|(a, b)| connect(a, b));
+            }
             Topology::Random { degree } => {
                 let (mut correct, others): (Vec<_>, Vec<_>) =
                     (0..count).partition(|node| self.is_reliable(*node));
@@ -81,9 +91,14 @@ impl Simulation {
         observers.contains(&node) || validators.all(|peer| peer == node || self.cables[node][peer])
     }
 
-    /// Nodes are configured with the validators, and a validator with its sentry.
+    /// Nodes are configured with the validators, and with the sentries that they rely on.
     pub(super) fn is_configured(&self, node: usize, peer: usize) -> bool {
         let validators = self.world.genesis_validators();
-        peer < validators || self.world.topology == Topology::Sentries && peer == validators + node
+        peer < validators
+            || match self.world.topology {
+                Topology::Sentries => peer == validators + node,
+                Topology::SentryPairs => peer < 3 * validators,
+                _ => false,
+            }
     }
 }

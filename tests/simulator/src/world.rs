@@ -1,6 +1,6 @@
 //! The settings of a simulation.
 
-use super::{Bandwidth, Hardware, Lies, RelayFault, Topology};
+use super::{Bandwidth, Freezes, Hardware, Lies, RelayFault, Topology};
 use replica::mempool::Limits;
 use std::fmt;
 
@@ -43,6 +43,7 @@ pub struct World {
     /// Each node's clock runs too fast or too slow by up to this much. Below 100.
     pub drift_percent_max: u64,
     pub clock_jumps: bool,
+    pub freezes: Option<Freezes>,
     /// So many of the last nodes have `slow_hardware`. The others execute in no time.
     pub slow_nodes: usize,
     pub slow_hardware: Hardware,
@@ -152,6 +153,7 @@ impl World {
             slow_links: false,
             drift_percent_max: 0,
             clock_jumps: false,
+            freezes: None,
             slow_nodes: 0,
             slow_hardware: Hardware::default(),
             message_us: 0,

@@ -31,7 +31,7 @@ const ORDERS: [(&str, &str); 9] = [
     ),
     (
         "node/network/src",
-        "{answers, downloads, relay} > io > status > {envelope_sender, fetcher, router} > greeting > packet > feed",
+        "inputs > {downloads, legacy, relay} > io > status > {fetcher, router, uplink} > peers > link > greeting > packet > feed",
     ),
     (
         "node/sync/src",

@@ -4,8 +4,9 @@
 //! only when gossip is no longer likely to bring them, because a second copy would add load.
 
 use crate::{
-    fetcher::{FetchAction, FetchPolicy, FetchVerdict, Fetcher, OpenRequest, RequestId},
+    fetcher::{FetchAction, FetchPolicy, Fetcher, OpenRequest, RequestId},
     io::{Fetched, NetworkEffect, Wanted},
+    peers::{FetchVerdict, Peer, Peers},
 };
 use ledger::{hash::BlockHash, keys::PublicKey, units::Height};
 use replica::{Input, MissingBlocks, MissingData, MissingPart, message::Message};
@@ -29,10 +30,8 @@ const BACKLOG_WAIT_MAX: Duration = Duration::from_millis(1500);
 const DOWNLOAD_PAUSE_MAX: Duration = Duration::from_secs(3);
 /// A download that takes longer no longer explains why this node is behind.
 const USUAL_DOWNLOAD_MAX: Duration = Duration::from_secs(60);
-/// The most peers that are remembered as asked for the next block.
-const ASKED_MAX: usize = 1024;
-/// A peer may withhold blocks from this request on. An honest one may lose the first ones.
-const WITHHOLDS_FROM: u32 = 3;
+/// A peer may withhold blocks from this request on. An honest one may lose the first.
+const WITHHOLDS_FROM: u32 = 2;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FetchKey {
@@ -70,8 +69,6 @@ pub struct Downloads {
     requested: BTreeMap<RequestId, Wanted>,
     /// Since when a backlog of gossip is expected to bring the transactions.
     awaits_backlog: BTreeMap<FetchKey, Duration>,
-    /// How often each peer was asked for blocks since the last commit or its last valid block.
-    asked_for_blocks: BTreeMap<PublicKey, u32>,
 }
 
 impl Downloads {
@@ -81,7 +78,6 @@ impl Downloads {
             wanted: BTreeMap::new(),
             requested: BTreeMap::new(),
             awaits_backlog: BTreeMap::new(),
-            asked_for_blocks: BTreeMap::new(),
         }
     }
 
@@ -180,9 +176,11 @@ impl Downloads {
             .want(FetchKey::Ticket(ticket), policy, holders, now);
     }
 
-    pub fn commit(&mut self, height: Height, now: Duration) {
+    pub fn commit(&mut self, peers: &mut Peers, height: Height, now: Duration) {
         self.retain_proposed(&[]);
-        self.asked_for_blocks.clear();
+        for peer in peers.all_mut() {
+            peer.reputation.asked_for_blocks = 0;
+        }
         if matches!(self.wanted.get(&FetchKey::Blocks), Some(Wanted::Blocks { from, .. }) if *from <= height)
         {
             // The open requests stay, because they may bring later blocks.
@@ -192,18 +190,24 @@ impl Downloads {
     }
 
     /// Judges an answer, and returns the part of it that the replica needs.
-    pub fn receive(&mut self, id: RequestId, answer: Fetched, now: Duration) -> Option<Input> {
+    pub fn receive(
+        &mut self,
+        peers: &mut Peers,
+        id: RequestId,
+        answer: Fetched,
+        now: Duration,
+    ) -> Option<Input> {
         let requested = self.requested.remove(&id)?;
         let OpenRequest { key, peer, .. } = *self.fetcher.requests().get(&id)?;
         // Forged blocks of an unknown peer must not end the download from a validator.
-        let awaits_validator = !self.fetcher.is_validator(&peer)
+        let awaits_validator = !peers.is_validator(&peer.address())
             && self.fetcher.is_under_way(key, now)
             && self
                 .arriving(now)
-                .any(|one| one.key == key && self.fetcher.is_validator(&one.peer));
+                .any(|one| one.key == key && peers.is_validator(&one.peer.address()));
         let (verdict, input) = match (answer, self.wanted.get_mut(&key)?, requested) {
             (Fetched::ForCaller, ..) => {
-                self.fetcher.finish(id, FetchVerdict::Unchecked, now);
+                self.fetcher.finish(peers, id, FetchVerdict::Unchecked, now);
                 self.end(key);
                 return None;
             }
@@ -241,8 +245,8 @@ impl Downloads {
                     .take_while(|(height, (block, _))| block.header.height == *height)
                     .count();
                 blocks.truncate(count);
-                if count > 0 {
-                    self.asked_for_blocks.remove(&peer);
+                if let Some(peer) = peers.get_mut(&peer).filter(|_| count > 0) {
+                    peer.reputation.asked_for_blocks = 0;
                 }
                 let verdict = if blocks.is_empty() {
                     FetchVerdict::Missing
@@ -265,7 +269,7 @@ impl Downloads {
             FetchVerdict::Missing if has_claimed => FetchVerdict::Failed,
             verdict => verdict,
         };
-        self.fetcher.finish(id, verdict, now);
+        self.fetcher.finish(peers, id, verdict, now);
         if verdict == FetchVerdict::Complete {
             self.end(key);
         }
@@ -276,25 +280,16 @@ impl Downloads {
         input.or((key == FetchKey::Blocks).then_some(no_blocks))
     }
 
-    pub fn judge(&mut self, peer: PublicKey, verdict: FetchVerdict, now: Duration) {
-        self.fetcher.judge(peer, verdict, now);
-        if verdict == FetchVerdict::Invalid {
-            self.record_asked(peer, WITHHOLDS_FROM);
-        }
-    }
-
-    fn record_asked(&mut self, peer: PublicKey, times: u32) {
-        if self.asked_for_blocks.len() >= ASKED_MAX {
-            self.asked_for_blocks.clear();
-        }
-        let count = self.asked_for_blocks.entry(peer).or_default();
-        *count = WITHHOLDS_FROM.min(*count + times);
-    }
-
-    pub fn poll(&mut self, now: Duration, effects: &mut Vec<NetworkEffect>) {
-        for action in self.fetcher.poll(now) {
+    pub fn poll(&mut self, peers: &mut Peers, now: Duration, effects: &mut Vec<NetworkEffect>) {
+        for action in self.fetcher.poll(peers, now) {
             match action {
-                FetchAction::Request(id, peer, key) => effects.extend(self.request(id, peer, key)),
+                FetchAction::Request(id, peer, key) => {
+                    if let Some(peer) = peers.get_mut(&peer).filter(|_| key == FetchKey::Blocks) {
+                        let asked = &mut peer.reputation.asked_for_blocks;
+                        *asked = asked.saturating_add(1);
+                    }
+                    effects.extend(self.request(id, peer, key));
+                }
                 FetchAction::Cancel(id) => {
                     self.requested.remove(&id);
                     effects.push(NetworkEffect::Cancel(id));
@@ -320,9 +315,6 @@ impl Downloads {
             }
             wanted => wanted.clone(),
         };
-        if key == FetchKey::Blocks {
-            self.record_asked(peer, 1);
-        }
         self.requested.insert(id, wanted.clone());
         Some(NetworkEffect::Request {
             id,
@@ -347,15 +339,19 @@ impl Downloads {
             .any(|request| now < request.sent_at + USUAL_DOWNLOAD_MAX)
     }
 
-    /// A slow answer is not withheld, unless its peer has lied before.
-    pub fn peers_withholding_blocks(&self, now: Duration) -> Vec<PublicKey> {
-        let is_sending = |peer: &PublicKey| {
-            !self.fetcher.has_lied(peer) && self.arriving(now).any(|request| request.peer == *peer)
+    /// A slow answer is not withheld. A peer that has lied is asked last, and so perhaps never.
+    pub fn peers_withholding_blocks(&self, peers: &Peers, now: Duration) -> Vec<PublicKey> {
+        let withholds = |peer: &&Peer| {
+            let is_sending = self
+                .arriving(now)
+                .any(|request| request.peer == peer.link.key);
+            peer.reputation.has_lied
+                || peer.reputation.asked_for_blocks >= WITHHOLDS_FROM && !is_sending
         };
-        self.asked_for_blocks
-            .iter()
-            .filter(|(peer, count)| **count == WITHHOLDS_FROM && !is_sending(peer))
-            .map(|(peer, _)| *peer)
+        peers
+            .all()
+            .filter(withholds)
+            .map(|peer| peer.link.key)
             .collect()
     }
 }

@@ -4,7 +4,7 @@
 //! and later a verdict on each answer. What one fetch learns about a peer helps all others.
 //!
 //! - Holders are asked first. Among them, the peer that has helped last comes first, then
-//!   validators, and last the peers that have failed recently or have lied. A follower tries one
+//!   validators, and last the peers that are silent, have failed recently or have lied. A follower tries one
 //!   other follower before the validators, to spare their uplinks.
 //! - One peer is asked at a time, because a slow link has no room for two copies. Unknown peers are
 //!   asked several at once, because keys cost nothing and most of them may be silent.
@@ -13,20 +13,15 @@
 //! - A peer that could not help is asked again only after a pause, which doubles each time.
 
 mod policy;
-mod reputation;
 #[cfg(test)]
 mod tests;
 
 pub use policy::FetchPolicy;
-pub use reputation::FetchVerdict;
 
-use ledger::{keys::PublicKey, validators::ValidatorSet};
+use crate::peers::{FetchVerdict, Peers, Standing, doubled};
+use ledger::keys::PublicKey;
 use policy::SILENCE_MAX;
-use reputation::{Reputations, doubled};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 /// The time that each byte of an answer earns: 25 kB/s. An answer can save up only a little.
 const TIME_PER_BYTE: Duration = Duration::from_micros(40);
@@ -83,10 +78,8 @@ struct Fetch {
 pub struct Fetcher<K> {
     /// Breaks ties, so that not all nodes ask the same peer.
     salt: u8,
-    connected: BTreeSet<PublicKey>,
-    validators: BTreeSet<PublicKey>,
-    is_follower: bool,
-    reputations: Reputations,
+    /// The peer that has sent the last useful answer.
+    best: Option<PublicKey>,
     fetches: BTreeMap<K, Fetch>,
     requests: BTreeMap<RequestId, OpenRequest<K>>,
     last_request: u64,
@@ -97,10 +90,7 @@ impl<K: Copy + Ord> Fetcher<K> {
     pub fn new(own: &PublicKey) -> Self {
         Self {
             salt: own.0[0],
-            connected: BTreeSet::new(),
-            validators: BTreeSet::new(),
-            is_follower: false,
-            reputations: Reputations::default(),
+            best: None,
             fetches: BTreeMap::new(),
             requests: BTreeMap::new(),
             last_request: 0,
@@ -108,28 +98,14 @@ impl<K: Copy + Ord> Fetcher<K> {
         }
     }
 
-    pub fn set_connected(&mut self, connected: BTreeSet<PublicKey>) {
+    pub fn forget_disconnected(&mut self, peers: &Peers) {
         for fetch in self.fetches.values_mut() {
-            fetch.attempts.retain(|peer, _| connected.contains(peer));
+            fetch.attempts.retain(|peer, _| peers.get(peer).is_some());
         }
-        self.connected = connected;
-    }
-
-    pub fn set_validators(&mut self, set: &ValidatorSet, is_follower: bool) {
-        self.is_follower = is_follower;
-        self.validators = set.iter().map(|one| one.public_key).collect();
-    }
-
-    pub fn is_validator(&self, peer: &PublicKey) -> bool {
-        self.validators.contains(peer)
     }
 
     pub fn is_best(&self, peer: &PublicKey) -> bool {
-        self.reputations.best == Some(*peer)
-    }
-
-    pub fn has_lied(&self, peer: &PublicKey) -> bool {
-        self.reputations.get(peer).has_lied
+        self.best == Some(*peer)
     }
 
     pub const fn requests(&self) -> &BTreeMap<RequestId, OpenRequest<K>> {
@@ -194,7 +170,7 @@ impl<K: Copy + Ord> Fetcher<K> {
         }
     }
 
-    pub fn record_progress(&mut self, id: RequestId, bytes: u64, now: Duration) {
+    pub fn record_progress(&mut self, peers: &Peers, id: RequestId, bytes: u64, now: Duration) {
         let Some(request) = self.requests.get_mut(&id) else {
             return;
         };
@@ -205,13 +181,9 @@ impl<K: Copy + Ord> Fetcher<K> {
             return;
         };
         // An unknown peer that sends slowly must not keep this node from asking a validator.
-        let is_untried_validator = |holder| {
-            self.validators.contains(holder)
-                && self.connected.contains(holder)
-                && !fetch.attempts.contains_key(holder)
-        };
-        let yields =
-            !self.validators.contains(&peer) && fetch.holders.iter().any(is_untried_validator);
+        let is_validator = |key| peers.get(key).is_some_and(|one| one.is_validator);
+        let is_untried = |holder| is_validator(holder) && !fetch.attempts.contains_key(holder);
+        let yields = !is_validator(&peer) && fetch.holders.iter().any(is_untried);
         if yields && !fetch.policy.spreads_load {
             return;
         }
@@ -229,12 +201,31 @@ impl<K: Copy + Ord> Fetcher<K> {
         }
     }
 
-    pub fn judge(&mut self, peer: PublicKey, verdict: FetchVerdict, now: Duration) {
-        self.reputations.record(peer, verdict, now);
+    pub fn judge(
+        &mut self,
+        peers: &mut Peers,
+        peer: PublicKey,
+        verdict: FetchVerdict,
+        now: Duration,
+    ) {
+        match verdict {
+            FetchVerdict::Complete => self.best = Some(peer),
+            FetchVerdict::Failed | FetchVerdict::Invalid if self.is_best(&peer) => self.best = None,
+            _ => {}
+        }
+        if let Some(peer) = peers.get_mut(&peer) {
+            peer.reputation.record(verdict, now);
+        }
     }
 
     /// Closes a request. The verdict decides whether its fetch ends, or which peer is asked next.
-    pub fn finish(&mut self, id: RequestId, verdict: FetchVerdict, now: Duration) {
+    pub fn finish(
+        &mut self,
+        peers: &mut Peers,
+        id: RequestId,
+        verdict: FetchVerdict,
+        now: Duration,
+    ) {
         let Some(OpenRequest {
             key,
             peer,
@@ -246,7 +237,7 @@ impl<K: Copy + Ord> Fetcher<K> {
             return;
         };
         if !(has_failed && verdict == FetchVerdict::Failed) {
-            self.judge(peer, verdict, now);
+            self.judge(peers, peer, verdict, now);
         }
         let is_last = self.requests_for(key).is_empty();
         let Some(fetch) = self.fetches.get_mut(&key) else {
@@ -256,7 +247,7 @@ impl<K: Copy + Ord> Fetcher<K> {
             FetchVerdict::Complete => self.cancel(key),
             FetchVerdict::Partial => {
                 fetch.due += now - arrived_at.unwrap_or(now);
-                self.request(key, peer, now);
+                self.request(peers, key, peer, now);
             }
             _ => {
                 let attempts = fetch.attempts.entry(peer).or_default();
@@ -274,17 +265,17 @@ impl<K: Copy + Ord> Fetcher<K> {
     }
 
     /// Does what is due. Call this after each other method.
-    pub fn poll(&mut self, now: Duration) -> Vec<FetchAction<K>> {
+    pub fn poll(&mut self, peers: &mut Peers, now: Duration) -> Vec<FetchAction<K>> {
         let expired = self
             .requests
             .iter()
             .filter(|(_, one)| one.expires_at <= now);
         for id in Vec::from_iter(expired.map(|(id, _)| *id)) {
-            self.abort(id, now);
+            self.abort(peers, id, now);
         }
         let due = self.turns().filter(|(_, due)| *due <= now);
         for (key, _) in Vec::from_iter(due) {
-            self.begin_turn(key, now);
+            self.begin_turn(peers, key, now);
         }
         std::mem::take(&mut self.actions)
     }
@@ -303,35 +294,38 @@ impl<K: Copy + Ord> Fetcher<K> {
         })
     }
 
-    fn abort(&mut self, id: RequestId, now: Duration) {
+    fn abort(&mut self, peers: &mut Peers, id: RequestId, now: Duration) {
         self.actions.push(FetchAction::Cancel(id));
-        self.finish(id, FetchVerdict::Failed, now);
+        self.finish(peers, id, FetchVerdict::Failed, now);
     }
 
-    fn begin_turn(&mut self, key: K, now: Duration) {
+    fn begin_turn(&mut self, peers: &mut Peers, key: K, now: Duration) {
         let policy = self.fetches[&key].policy;
+        let mut overdue = Vec::new();
         for request in self.requests.values_mut().filter(|one| one.key == key) {
             if !request.has_failed && now >= request.sent_at + FAILS_AFTER {
                 request.has_failed = true;
-                self.reputations
-                    .record(request.peer, FetchVerdict::Failed, now);
+                overdue.push(request.peer);
             }
+        }
+        for peer in overdue {
+            self.judge(peers, peer, FetchVerdict::Failed, now);
         }
         let open = self.requests_for(key);
         if open.len() >= policy.requests_max {
             // The older requests are closer to their end, however slow the links are.
-            self.abort(open[open.len() - 1], now);
+            self.abort(peers, open[open.len() - 1], now);
         }
-        let candidates = self.candidates(key, now);
-        let is_known = |peer: &PublicKey| self.is_validator(peer) || self.is_best(peer);
-        let count = if candidates.first().is_some_and(is_known) || self.tries_follower(key) {
+        let candidates = self.candidates(peers, key, now);
+        let is_known = |peer: &PublicKey| peers.is_validator(&peer.address()) || self.is_best(peer);
+        let count = if candidates.first().is_some_and(is_known) || self.tries_follower(peers, key) {
             1
         } else {
             UNKNOWN_PEERS_AT_ONCE
         };
         let room = policy.requests_max - self.requests_for(key).len();
         for peer in candidates.into_iter().take(count.min(room)) {
-            self.request(key, peer, now);
+            self.request(peers, key, peer, now);
         }
         if !policy.persists && self.requests_for(key).is_empty() {
             self.fetches.remove(&key);
@@ -343,18 +337,20 @@ impl<K: Copy + Ord> Fetcher<K> {
         }
     }
 
-    fn tries_follower(&self, key: K) -> bool {
-        self.is_follower && self.fetches[&key].turns == 0
+    fn tries_follower(&self, peers: &Peers, key: K) -> bool {
+        peers.validators().is_some() && !peers.votes() && self.fetches[&key].turns == 0
     }
 
     /// The peers that may be asked now, the most promising first.
-    fn candidates(&self, key: K, now: Duration) -> Vec<PublicKey> {
+    fn candidates(&self, peers: &Peers, key: K, now: Duration) -> Vec<PublicKey> {
         let fetch = &self.fetches[&key];
+        let tries_follower = self.tries_follower(peers, key);
         let mut ranked = Vec::new();
-        for peer in &self.connected {
+        for record in peers.all() {
+            let peer = &record.link.key;
             let position = fetch.holders.iter().position(|holder| holder == peer);
             let attempts = fetch.attempts.get(peer).copied().unwrap_or_default();
-            let known = self.reputations.get(peer);
+            let known = record.reputation;
             let is_resting = known.rests_until > now;
             if position.is_none() && !fetch.policy.persists
                 || fetch.policy.spreads_load && (is_resting || known.has_lied)
@@ -368,17 +364,18 @@ impl<K: Copy + Ord> Fetcher<K> {
             }
             let doubts = (
                 known.has_lied,
+                record.is_silent(),
                 position.is_none(),
                 // Otherwise new keys would always come before a validator that lacked a block once.
                 fetch.policy.persists.then_some(attempts.count),
-                is_resting,
+                is_resting || record.standing() != Standing::Responsive,
             );
             let turn = fetch.policy.spreads_load.then_some(known.last_request);
             let standing = (
                 // One that has failed before is unlikely to be as fast as a validator.
-                !(self.tries_follower(key) && !self.is_validator(peer) && known.failures == 0),
+                !(tries_follower && !record.is_validator && known.failures == 0),
                 !self.is_best(peer),
-                !self.is_validator(peer),
+                !record.is_validator,
                 known.failures,
             );
             ranked.push((
@@ -394,13 +391,15 @@ impl<K: Copy + Ord> Fetcher<K> {
         ranked.into_iter().map(|(.., peer)| peer).collect()
     }
 
-    fn request(&mut self, key: K, peer: PublicKey, now: Duration) {
+    fn request(&mut self, peers: &mut Peers, key: K, peer: PublicKey, now: Duration) {
         let Some(fetch) = self.fetches.get_mut(&key) else {
             return;
         };
         let attempts = fetch.attempts.entry(peer).or_default();
         self.last_request += 1;
-        self.reputations.entry(peer).last_request = self.last_request;
+        if let Some(peer) = peers.get_mut(&peer) {
+            peer.reputation.last_request = self.last_request;
+        }
         let id = RequestId(self.last_request);
         let request = OpenRequest {
             key,

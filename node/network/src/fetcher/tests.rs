@@ -1,13 +1,15 @@
 //! Whom the fetcher asks if peers are silent, slow or lie.
 
 use super::*;
-use ledger::test_chain::{key, keys, validator_set};
+use crate::peers::tests::{link, table};
+use ledger::test_chain::key;
 
 const STEP: Duration = Duration::from_millis(10);
 
 /// Peers 1 to 4 are the validators.
 struct Bench {
     fetcher: Fetcher<()>,
+    table: Peers,
     peers: Vec<PublicKey>,
     now: Duration,
 }
@@ -15,11 +17,10 @@ struct Bench {
 impl Bench {
     fn new() -> Self {
         let peers = Vec::from_iter((0..90).map(|number| key(number).public_key()));
-        let mut fetcher = Fetcher::new(&peers[0]);
-        fetcher.set_connected(peers[1..].iter().copied().collect());
-        fetcher.set_validators(&validator_set(&keys(1, 4)), false);
+        let table = table(1, 1..90);
         Self {
-            fetcher,
+            fetcher: Fetcher::new(&peers[0]),
+            table,
             peers,
             now: Duration::ZERO,
         }
@@ -33,16 +34,16 @@ impl Bench {
     /// Waits for the next requests, while each open one gets so many bytes a second.
     fn next(&mut self, rate: u64) -> Vec<(RequestId, usize)> {
         loop {
-            let requests =
-                self.fetcher
-                    .poll(self.now)
-                    .into_iter()
-                    .filter_map(|action| match action {
-                        FetchAction::Request(id, peer, ()) => {
-                            Some((id, self.peers.iter().position(|one| *one == peer)?))
-                        }
-                        _ => None,
-                    });
+            let requests = self
+                .fetcher
+                .poll(&mut self.table, self.now)
+                .into_iter()
+                .filter_map(|action| match action {
+                    FetchAction::Request(id, peer, ()) => {
+                        Some((id, self.peers.iter().position(|one| *one == peer)?))
+                    }
+                    _ => None,
+                });
             let requests = Vec::from_iter(requests);
             if !requests.is_empty() || self.fetcher.next_tick().is_none() {
                 return requests;
@@ -54,7 +55,8 @@ impl Bench {
                 .into_iter()
                 .filter(|_| rate > 0)
             {
-                self.fetcher.record_progress(id, rate / 100, self.now);
+                self.fetcher
+                    .record_progress(&self.table, id, rate / 100, self.now);
             }
         }
     }
@@ -62,7 +64,7 @@ impl Bench {
     /// Returns the peer that was asked.
     fn answer(&mut self, verdict: FetchVerdict) -> Option<usize> {
         let (id, peer) = *self.next(0).first()?;
-        self.fetcher.finish(id, verdict, self.now);
+        self.fetcher.finish(&mut self.table, id, verdict, self.now);
         Some(peer)
     }
 }
@@ -82,9 +84,12 @@ fn an_honest_peer_among_silent_ones_is_found_and_then_asked_first_for_other_data
     bench.want(FetchPolicy::BLOCKS, 10..90);
     let requests = Vec::from_iter((0..20).flat_map(|_| bench.next(0)));
     assert!(requests.iter().map(|one| one.1).eq(10..90));
-    bench
-        .fetcher
-        .finish(requests[79].0, FetchVerdict::Complete, bench.now);
+    bench.fetcher.finish(
+        &mut bench.table,
+        requests[79].0,
+        FetchVerdict::Complete,
+        bench.now,
+    );
     bench.want(FetchPolicy::PROPOSED, []);
     assert_eq!(bench.answer(FetchVerdict::Complete), Some(89));
 }
@@ -109,7 +114,7 @@ fn a_useless_answer_is_requested_again_only_after_a_pause() {
         FetchVerdict::Failed,
     ] {
         let mut bench = Bench::new();
-        bench.fetcher.set_connected([bench.peers[1]].into());
+        bench.table.replace(vec![link(1)]);
         bench.want(FetchPolicy::PROPOSED, [1]);
         (0..8).for_each(|_| assert_eq!(bench.answer(verdict), Some(1)));
         assert!(bench.now > Duration::from_secs(9), "{verdict:?}");
@@ -138,8 +143,7 @@ fn in_a_backfill_peers_take_turns_rest_after_a_failure_and_get_no_chance_after_a
 #[test]
 fn a_follower_tries_one_other_follower_before_the_validators() {
     let mut bench = Bench::new();
-    let validators = validator_set(&keys(1, 4));
-    bench.fetcher.set_validators(&validators, true);
+    bench.table.own = key(0).address();
     bench.want(FetchPolicy::BLOCKS, 1..20);
     assert!(matches!(bench.next(0)[..], [(_, 5..)]));
     assert!(matches!(bench.next(0)[..], [(_, 1..=4)]));

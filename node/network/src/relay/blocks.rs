@@ -4,11 +4,12 @@
 //! So missing ones are fetched only when those feeds have reached the positions that the block
 //! names. Otherwise a second copy would be added to what is on its way.
 
-use super::Relay;
+use super::{LAG_MAX, Relay};
 use crate::{
     feed::{FeedId, FeedPosition},
     io::Fetched,
     packet::DecidedBlock,
+    peers::Peers,
 };
 use ledger::{certificate::Certificate, hash::BlockHash, keys::PublicKey, units::Height};
 use replica::{Input, MissingData, PeerHead, message::Message};
@@ -16,15 +17,6 @@ use std::{collections::BTreeMap, time::Duration};
 
 const QUEUED_MAX: u64 = 512;
 const QUEUED_BYTES_MAX: u64 = 16 << 20;
-/// How long a block waits for a feed that brings nothing, and for one that is only slow.
-const ENVELOPES_WAIT: Duration = Duration::from_secs(2);
-const ENVELOPES_WAIT_MAX: Duration = Duration::from_secs(4);
-/// Blocks are fetched if the source has sent none for this long, or the replica has not committed one.
-const SILENCE_MAX: Duration = Duration::from_secs(2);
-/// A source is suspected when blocks have come only in other ways for this long.
-const USELESS_MAX: Duration = Duration::from_secs(3);
-/// A source that has failed is replaced in this time.
-const REPLACED_WITHIN: Duration = Duration::from_secs(5);
 /// After so many answers without any of its transactions, a block is fetched as a whole.
 const EMPTY_ANSWERS_MAX: u32 = 3;
 /// A relay of votes needs no feed of blocks once it has decided so many in a row from the votes.
@@ -83,13 +75,18 @@ impl BlockQueue {
         last
     }
 
+    /// Whether this node has committed a block that it did not have to fetch.
+    pub const fn has_been_current(&self) -> bool {
+        self.fed_at.is_some() || self.decided_itself > 0
+    }
+
     pub fn due(&self) -> Option<Duration> {
         self.deferred.as_ref().map(|(_, until)| *until)
     }
 
     /// Whether the released block has been waiting for its transactions for a while.
     pub fn is_waiting(&self, now: Duration) -> bool {
-        self.deferred.is_some() && now >= self.released_at + ENVELOPES_WAIT / 4
+        self.deferred.is_some() && now >= self.released_at + LAG_MAX / 4
     }
 }
 
@@ -104,16 +101,9 @@ fn claim(peer: PublicKey, height: Height) -> Input {
 }
 
 impl Relay {
-    /// Whether this node needs to be sent decided blocks.
-    pub(super) fn needs_blocks(&self) -> bool {
-        let decides_itself =
-            self.votes.gets_all && self.blocks.decided_itself >= DECIDED_ITSELF_MIN;
-        !self.is_validator() && !decides_itself
-    }
-
-    /// Whether this node needs decided blocks, and no peer offers their feed.
-    pub fn lacks_block_source(&self) -> bool {
-        self.needs_blocks() && self.source_of(&FeedId::Blocks).is_none()
+    /// Whether this node decides the blocks from the votes that it relays, and needs no feed of them.
+    pub(super) const fn decides_blocks(&self) -> bool {
+        self.gets_all_votes && self.blocks.decided_itself >= DECIDED_ITSELF_MIN
     }
 
     /// Returns whether the block is new. It is then relayed at once, unverified, so that the time
@@ -212,8 +202,9 @@ impl Relay {
             });
             let active_at =
                 awaited.map(|(feed, _)| self.progress.advanced_at(feed).max(next.arrived_at));
-            let silent_at = active_at.max().map_or(now, |at| at + ENVELOPES_WAIT);
-            *until = silent_at.min(next.arrived_at + ENVELOPES_WAIT_MAX);
+            let silent_at = active_at.max().map_or(now, |at| at + LAG_MAX);
+            // A feed that is only slow gets twice as long as one that brings nothing.
+            *until = silent_at.min(next.arrived_at + 2 * LAG_MAX);
             if now < *until {
                 return None;
             }
@@ -231,7 +222,7 @@ impl Relay {
     }
 
     fn brings_block(&self, height: Height, now: Duration) -> bool {
-        let is_recent = |at: Duration| now < at + SILENCE_MAX;
+        let is_recent = |at: Duration| now < at + LAG_MAX;
         match self.blocks.queued.range(height..).next() {
             Some((first, one)) => {
                 *first == height
@@ -249,10 +240,7 @@ impl Relay {
     /// blocks is normal at the end of a path, and so is a short gap while a source is replaced.
     pub fn is_catching_up(&self, is_behind: bool, now: Duration) -> bool {
         let is_fed = self.brings_block(self.blocks.committed.next(), now);
-        let has_lost_feed = self
-            .blocks
-            .fed_at
-            .is_none_or(|at| now >= at + REPLACED_WITHIN);
+        let has_lost_feed = self.blocks.fed_at.is_none_or(|at| now >= at + 2 * LAG_MAX);
         is_behind && !is_fed && has_lost_feed
     }
 
@@ -282,12 +270,13 @@ impl Relay {
     /// Returns the block for this node's own subscribers, unless they have got it on its arrival.
     pub fn commit(
         &mut self,
+        peers: &mut Peers,
         certificate: &Certificate,
         held: Option<Message>,
         votes: Message,
         now: Duration,
     ) -> Option<DecidedBlock> {
-        let needed_blocks = self.needs_blocks();
+        let decided_blocks = self.decides_blocks();
         let queue = &mut self.blocks;
         queue.committed = certificate.height;
         queue.deferred = None;
@@ -311,12 +300,12 @@ impl Relay {
         let source = self.sources.get(&FeedId::Blocks);
         if fed.is_some() && !was_fetched || held.is_some() || self.is_behind {
             queue.useful_at = now;
-        } else if source.is_some_and(|one| now >= one.since.max(queue.useful_at) + USELESS_MAX) {
+        } else if source.is_some_and(|one| now >= one.since.max(queue.useful_at) + 2 * LAG_MAX) {
             // What it has queued would each delay a fetch.
             queue.queued.clear();
-            self.suspect_block_source(now);
+            self.suspect_block_source(peers, now);
         }
-        if needed_blocks != self.needs_blocks() {
+        if decided_blocks != self.decides_blocks() {
             self.wake();
         }
         let positions = self.progress.take_advanced();
@@ -327,8 +316,8 @@ impl Relay {
         })
     }
 
-    pub(super) fn suspect_block_source(&mut self, now: Duration) {
-        self.suspect_source(FeedId::Blocks, false, now);
+    pub(super) fn suspect_block_source(&mut self, peers: &mut Peers, now: Duration) {
+        self.suspect_source(peers, FeedId::Blocks, now);
         self.progress.forget(&FeedId::Blocks);
         self.blocks.useful_at = now;
         self.blocks.arrived_at = None;

@@ -1,6 +1,5 @@
 //! Decides from which peer this node gets each [feed](crate::feed), and which peers get it from
-//! here. It is a pure state machine: greetings and positions go in, and greetings and a
-//! [`SendingPlan`] come out.
+//! here. Greetings and positions go in, and greetings and each peer's shares of the uplink come out.
 //!
 //! # Protocol
 //! - A validator sends its envelopes to the validators that it is connected to. Everybody else
@@ -18,11 +17,11 @@
 //!
 //! # Trust
 //! Offers are not verified, so a source is judged by what arrives. Blocks and other peers say how
-//! far each feed is. A source that stays behind is *suspected*, and paths through it come last.
-//! Feeds only save traffic: a node fetches whatever they do not bring.
+//! far each feed is. A source that stays behind is *suspected*, unless this node is overloaded.
+//! Paths through silent and suspected peers come last. Feeds only save traffic: a node fetches
+//! whatever they do not bring.
 
 mod blocks;
-mod peer;
 mod progress;
 mod sources;
 mod subscribers;
@@ -30,50 +29,38 @@ mod subscribers;
 mod tests;
 mod upstream;
 
+pub use upstream::forwarding;
+
 use crate::{
-    envelope_sender::SendingPlan,
     feed::{FeedGreeting, FeedId, FeedOffer, FeedSubscription, ShortId},
-    router::{PeerLink, VoteRelaying},
+    peers::{Peer, Peers},
 };
 use blocks::BlockQueue;
-use ledger::{
-    hash::Address,
-    keys::PublicKey,
-    units::{Height, Power},
-    validators::ValidatorSet,
-};
-use peer::RelayPeer;
+use ledger::{keys::PublicKey, units::Height};
 use progress::FeedProgress;
-use sources::{FeedSource, SourceKind, Suspicions};
+use sources::{FeedSource, SourceKind};
 use std::{collections::BTreeMap, time::Duration};
 use subscribers::Slots;
 
+/// A feed that is this far behind has failed. All other waits of the relay derive from it.
+const LAG_MAX: Duration = Duration::from_secs(2);
 /// While something is in motion, sources are reviewed and offers are sent this often.
 const REVIEW_EVERY: Duration = Duration::from_millis(250);
 /// The offers that go to peers without a subscription in one review, counted by feed.
 const OFFERS_PER_REVIEW: usize = 40;
 
-/// What has changed for the other parts of the core.
 #[derive(Debug, Default)]
-pub struct RelayUpdate {
-    pub plan: SendingPlan,
-    /// The peers for which [`Relay::greeting`] has a new result.
-    pub greetings: Vec<PublicKey>,
-}
-
-#[derive(Debug)]
 pub struct Relay {
-    own: Address,
-    /// `None` until the replica runs.
-    validators: Option<ValidatorSet>,
     is_behind: bool,
-    is_saturated: bool,
-    peers: BTreeMap<PublicKey, RelayPeer>,
-    votes: VoteRelaying,
+    is_full: bool,
+    gets_all_votes: bool,
     /// Numbers the subscriptions of peers by their age.
     subscriptions: u64,
     sources: BTreeMap<FeedId, FeedSource>,
-    suspicions: Suspicions,
+    /// When a node has lost a feed, or this node has lost that node.
+    lost: BTreeMap<(FeedId, ShortId), Duration>,
+    /// The peers that would be better sources, if they respond.
+    unconfirmed: Vec<PublicKey>,
     upstream: Option<PublicKey>,
     progress: FeedProgress,
     blocks: BlockQueue,
@@ -85,73 +72,32 @@ pub struct Relay {
 }
 
 impl Relay {
-    pub fn new(own: Address) -> Self {
-        Self {
-            own,
-            validators: None,
-            is_behind: false,
-            is_saturated: false,
-            peers: BTreeMap::new(),
-            votes: VoteRelaying::default(),
-            subscriptions: 0,
-            sources: BTreeMap::new(),
-            suspicions: Suspicions::default(),
-            upstream: None,
-            progress: FeedProgress::default(),
-            blocks: BlockQueue::default(),
-            offers: BTreeMap::new(),
-            next_review: Duration::ZERO,
-            due: None,
-        }
-    }
-
     /// The replica runs, with the state after `height`.
     pub fn begin(&mut self, height: Height, now: Duration) {
         self.blocks = BlockQueue::new(height, now);
     }
 
-    pub fn set_own(&mut self, own: Address) {
-        self.own = own;
+    pub fn forget_former_validators(&mut self, peers: &Peers) {
+        self.progress.retain(peers);
         self.wake();
     }
 
-    pub fn set_validators(&mut self, validators: &ValidatorSet) {
-        if self.validators.as_ref() != Some(validators) {
-            self.validators = Some(validators.clone());
-            self.progress.retain(validators);
+    /// A node that is behind offers nothing. One that is saturated or overloaded has no free slot.
+    pub fn set_condition(&mut self, is_behind: bool, is_full: bool) {
+        if (is_behind, is_full) != (self.is_behind, self.is_full) {
+            (self.is_behind, self.is_full) = (is_behind, is_full);
             self.wake();
         }
     }
 
-    /// A node that is behind offers nothing, and a saturated one has no free slot.
-    pub fn set_condition(&mut self, is_behind: bool, is_saturated: bool) {
-        if (is_behind, is_saturated) != (self.is_behind, self.is_saturated) {
-            (self.is_behind, self.is_saturated) = (is_behind, is_saturated);
-            self.wake();
-        }
-    }
-
-    pub fn set_votes(&mut self, votes: VoteRelaying) {
-        if votes != self.votes {
-            self.votes = votes;
-            self.wake();
-        }
-    }
-
-    /// Replaces the list of connected peers.
-    pub fn set_links(&mut self, links: &[PeerLink]) {
-        let mut before = std::mem::take(&mut self.peers);
-        for link in links {
-            let known = before.remove(&link.key);
-            let known = known.filter(|known| known.link.stream == link.stream);
-            let mut peer = known.unwrap_or_else(|| RelayPeer::new(link));
-            peer.set_link(link, &mut self.subscriptions);
-            self.peers.insert(link.key, peer);
-        }
+    /// The router has chosen anew whom it serves. `gets_all`: it asks for the votes of all validators.
+    pub const fn follow_router(&mut self, gets_all: bool) {
+        self.gets_all_votes = gets_all;
         self.wake();
     }
 
-    const fn wake(&mut self) {
+    /// Makes the next [`Self::update`] choose anew.
+    pub const fn wake(&mut self) {
         self.due = Some(Duration::ZERO);
     }
 
@@ -164,44 +110,42 @@ impl Relay {
         all.into_iter().flatten().min()
     }
 
-    /// Chooses sources and slots anew, if anything has changed. Call this after each other method.
-    pub fn update(&mut self, now: Duration) -> Option<RelayUpdate> {
-        self.suspect_late_sources(now);
+    /// Chooses sources and slots anew, if anything has changed, and then returns the peers that need
+    /// a new greeting. Call this after each other method.
+    pub fn update(&mut self, peers: &mut Peers, now: Duration) -> Option<Vec<PublicKey>> {
+        self.suspect_late_sources(peers, now);
         self.due.take_if(|due| *due <= now)?;
-        let validators = self.validators.clone()?;
-        for peer in self.peers.values_mut() {
-            peer.is_validator = validators.get(&peer.address).is_some();
-            peer.gets_votes = self.votes.served.contains(&peer.address);
-        }
+        let validators = peers.validators()?.clone();
         let is_review = now >= self.next_review;
         if is_review {
             self.next_review = now + REVIEW_EVERY;
         }
-        self.suspicions.expire(now);
-        let reaches_quorum = self.reaches_quorum(&validators);
-        let slots = self.assign_slots(&validators, reaches_quorum);
-        self.choose_sources(&validators, &slots, is_review, now);
-        self.choose_upstream(reaches_quorum);
-        let offers = self.own_offers(&slots);
-        if offers != self.offers {
-            self.offers = offers;
-            let peers = self.peers.values_mut();
-            peers.for_each(|peer| peer.has_stale_offers = true);
+        let slots = self.assign_slots(peers);
+        self.choose_sources(peers, &slots, is_review, now);
+        self.choose_upstream(peers);
+        self.share_own_feed(peers);
+        let offers = self.own_offers(peers, &slots);
+        let has_new_offers = offers != self.offers;
+        self.offers = offers;
+        let subscribed = self
+            .sources
+            .values()
+            .filter(|one| one.kind != SourceKind::Pushing);
+        let relied_on = Vec::from_iter(subscribed.map(|one| one.peer).chain(self.upstream));
+        let unconfirmed = std::mem::take(&mut self.unconfirmed);
+        for peer in peers.listeners_mut() {
+            peer.sender.wants_probe |=
+                unconfirmed.contains(&peer.link.key) && peer.sender.window.waits_since().is_none();
+            peer.feeds.has_current_offers &= !has_new_offers;
+            peer.feeds.is_relied_on = relied_on.contains(&peer.link.key);
+            peer.feeds.is_downstream = !peer.is_validator && !peer.reaches_quorum(&validators);
         }
-        Some(RelayUpdate {
-            greetings: self.greet(&slots, is_review),
-            plan: self.plan(&slots, reaches_quorum),
-        })
-    }
-
-    /// What this node has last told a peer about feeds.
-    pub fn greeting(&self, peer: &PublicKey) -> FeedGreeting {
-        let told = self.peers.get(peer).map(|peer| peer.told.clone());
-        told.unwrap_or_default()
+        Some(self.greet(peers, &slots, is_review))
     }
 
     /// Sources and subscribers are told at once, and other peers in turn.
-    fn greet(&mut self, slots: &Slots, is_review: bool) -> Vec<PublicKey> {
+    fn greet(&mut self, peers: &mut Peers, slots: &Slots, is_review: bool) -> Vec<PublicKey> {
+        let votes = peers.votes();
         let mut subscriptions = BTreeMap::<PublicKey, BTreeMap<_, _>>::new();
         for (feed, source) in self
             .sources
@@ -209,39 +153,38 @@ impl Relay {
             .filter(|(_, one)| one.kind != SourceKind::Pushing)
         {
             let subscription = FeedSubscription {
-                purpose: self.purpose(feed, slots),
+                purpose: slots.purpose(feed, votes),
                 after: source.after,
             };
             let at_peer = subscriptions.entry(source.peer).or_default();
             at_peer.insert(*feed, subscription);
         }
-        let is_validator = self.is_validator();
-        let mut peers = Vec::from_iter(self.peers.values_mut());
-        peers.retain(|peer| peer.link.has_heartbeats());
-        peers.sort_by_key(|peer| peer.greeted_at);
+        let mut peers = Vec::from_iter(peers.listeners_mut());
+        peers.sort_by_key(|peer| peer.feeds.greeted_at);
         let mut offers_left = if is_review { OFFERS_PER_REVIEW } else { 0 };
         let mut greeted = Vec::new();
         let mut has_more = false;
         for peer in peers {
             let subscriptions = subscriptions.remove(&peer.link.key).unwrap_or_default();
-            let is_urgent = subscriptions != peer.told.subscriptions
-                || !peer.subscribed_since.is_empty()
-                || peer.told.is_empty() && peer.greeted_at.is_none();
-            if !(is_urgent || peer.has_stale_offers && offers_left > 0) {
-                has_more |= peer.has_stale_offers;
+            let known = &peer.feeds;
+            let is_urgent = subscriptions != known.told.subscriptions
+                || !known.subscribed_since.is_empty()
+                || known.greeted_at.is_none();
+            if !is_urgent && (known.has_current_offers || offers_left == 0) {
+                has_more |= !known.has_current_offers;
                 continue;
             }
             let greeting = FeedGreeting {
-                offers: peer.offers_from(&self.offers, slots.of(&peer.link.key), is_validator),
+                offers: self.offers_for(peer, votes),
                 subscriptions,
             };
-            peer.has_stale_offers = false;
-            if greeting != peer.told {
+            peer.feeds.has_current_offers = true;
+            if greeting != peer.feeds.told {
                 if !is_urgent {
                     offers_left = offers_left.saturating_sub(greeting.offers.len().max(1));
                 }
-                peer.told = greeting;
-                peer.greeted_at = Some(self.next_review);
+                peer.feeds.told = greeting;
+                peer.feeds.greeted_at = Some(self.next_review);
                 greeted.push(peer.link.key);
             }
         }
@@ -251,40 +194,25 @@ impl Relay {
         greeted
     }
 
-    fn own_id(&self) -> ShortId {
-        ShortId::of(&self.own)
-    }
-
-    fn is_validator(&self) -> bool {
-        let mut validators = self.validators.iter();
-        validators.any(|set| set.get(&self.own).is_some())
-    }
-
-    fn reaches_quorum(&self, validators: &ValidatorSet) -> bool {
-        let peers = self.peers.values().map(|peer| &peer.address);
-        let reached = peers
-            .filter(|address| **address != self.own)
-            .chain([&self.own]);
-        let powers = reached.filter_map(|address| Some(validators.get(address)?.power.0));
-        validators.is_quorum(Power(powers.sum()))
-    }
-
-    pub fn follower_count(&self) -> usize {
-        self.peers
-            .values()
-            .filter(|peer| !peer.is_validator)
-            .count()
-    }
-
-    /// Whether a peer is a validator, or passes votes on to one.
-    pub fn leads_to_validator(&self, peer: &PublicKey) -> bool {
-        let mut peer = self.peers.get(peer).into_iter();
-        peer.any(|peer| peer.is_validator || peer.gets_votes)
-    }
-
-    /// Whether this node has subscribed to a validator's envelopes at this peer.
-    pub fn is_source(&self, peer: &PublicKey, origin: &Address) -> bool {
-        self.source_of(&FeedId::Envelopes(*origin)) == Some(*peer)
+    /// The offers of this node that may interest a peer. To or from a validator, an offer only makes
+    /// up for a missing link.
+    fn offers_for(&self, peer: &Peer, votes: bool) -> BTreeMap<FeedId, FeedOffer> {
+        let fills_gaps_only = peer.is_validator || votes;
+        let mut offers = BTreeMap::new();
+        for (feed, offer) in &self.offers {
+            if !offer.path.contains(&peer.id()) && (!fills_gaps_only || peer.lacks(feed)) {
+                let share = peer.feeds.shares.get(feed);
+                let is_full = share.map_or(offer.is_full, |share| share.is_full);
+                offers.insert(
+                    *feed,
+                    FeedOffer {
+                        is_full,
+                        ..offer.clone()
+                    },
+                );
+            }
+        }
+        offers
     }
 
     pub fn source_of(&self, feed: &FeedId) -> Option<PublicKey> {

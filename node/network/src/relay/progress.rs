@@ -1,23 +1,18 @@
 //! Tracks how far each feed has arrived, and notices a source that stays behind.
 
-use super::{Relay, sources::SourceKind};
+use super::{LAG_MAX, Relay, sources::SourceKind};
 use crate::{
     feed::{FeedId, FeedPosition, FeedPositions},
     packet::Packet,
+    peers::{Peer, Peers},
     router::Route,
 };
-use ledger::{hash::Address, keys::PublicKey, validators::ValidatorSet};
+use ledger::hash::Address;
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
 
-/// How long a source has for an item that another peer has.
-const LAG_MAX: Duration = Duration::from_millis(1200);
-/// Nodes further down wait longer, so that the one next to the fault moves first.
-const LAG_PER_HOP: Duration = Duration::from_millis(400);
-/// A feed counts as active for this long after an envelope.
-const ACTIVE_FOR: Duration = Duration::from_secs(1);
 /// The validators and relays that are told this node's positions in one second.
 const TOLD_PER_SECOND: usize = 4;
 
@@ -43,15 +38,11 @@ pub(super) struct FeedProgress {
 }
 
 impl FeedProgress {
-    pub fn retain(&mut self, validators: &ValidatorSet) {
-        let exists = |feed: &FeedId| match feed {
-            FeedId::Blocks => true,
-            FeedId::Envelopes(origin) => validators.get(origin).is_some(),
-        };
-        self.arrived.retain(|feed, _| exists(feed));
-        self.advanced_at.retain(|feed, _| exists(feed));
+    pub fn retain(&mut self, peers: &Peers) {
+        self.arrived.retain(|feed, _| peers.has_feed(feed));
+        self.advanced_at.retain(|feed, _| peers.has_feed(feed));
         self.relayed_at
-            .retain(|origin, _| validators.get(origin).is_some());
+            .retain(|origin, _| peers.is_validator(origin));
     }
 
     pub fn has_reached(&self, feed: &FeedId, position: FeedPosition) -> bool {
@@ -101,12 +92,13 @@ impl Relay {
     /// Records an envelope that a validator has signed.
     pub fn record_envelope(
         &mut self,
+        peers: &Peers,
         origin: Address,
         position: FeedPosition,
         is_relayed: bool,
         now: Duration,
     ) {
-        if self.validators.iter().any(|set| set.get(&origin).is_some()) {
+        if peers.is_validator(&origin) {
             self.progress
                 .record(FeedId::Envelopes(origin), position, now);
             if is_relayed {
@@ -118,7 +110,7 @@ impl Relay {
     /// The validators whose envelopes are arriving through relays.
     pub fn relayed_senders(&self, now: Duration) -> Vec<Address> {
         let all = self.progress.relayed_at.iter();
-        let active = all.filter(|(_, at)| now < **at + ACTIVE_FOR);
+        let active = all.filter(|(_, at)| now < **at + LAG_MAX / 2);
         active.map(|(origin, _)| *origin).collect()
     }
 
@@ -126,22 +118,21 @@ impl Relay {
     pub(super) fn resume_after(&self, feed: &FeedId) -> Option<FeedPosition> {
         match feed {
             FeedId::Blocks => Some(FeedPosition::of_block(self.blocks.last_in_row())),
-            FeedId::Envelopes(_) => self.progress.arrived.get(feed).copied(),
+            FeedId::Envelopes(_) => {
+                // A failed source may have held back the very first envelopes.
+                let follows = self
+                    .blocks
+                    .has_been_current()
+                    .then_some(FeedPosition::BEFORE_ALL);
+                self.progress.arrived.get(feed).copied().or(follows)
+            }
         }
     }
 
     /// Handles [`Packet::Positions`].
-    pub fn receive_positions(
-        &mut self,
-        from: &PublicKey,
-        positions: &FeedPositions,
-        now: Duration,
-    ) {
-        let Some(peer) = self.peers.get(from) else {
-            return;
-        };
+    pub fn receive_positions(&mut self, peer: &Peer, positions: &FeedPositions, now: Duration) {
         let of_peer = FeedId::Envelopes(peer.address);
-        let is_trusted = peer.is_validator || peer.gets_votes || peer.link.is_configured;
+        let is_trusted = peer.leads_to_validator() || peer.link.is_configured;
         if peer.is_validator
             && let Some(position) = positions.get(&of_peer)
         {
@@ -161,49 +152,57 @@ impl Relay {
                 && !self.is_behind
                 && !self.progress.has_reached(feed, *position)
             {
+                // Nodes further down wait longer, so that the one next to the fault moves first.
                 let hops = u32::try_from(source.path.len()).unwrap_or(0);
                 let expectation = Expectation {
                     position: *position,
                     claimed_at: now,
-                    deadline: now + LAG_MAX + LAG_PER_HOP * hops,
+                    deadline: now + LAG_MAX * (3 + hops) / 5,
                 };
                 self.progress.expected.entry(*feed).or_insert(expectation);
             }
         }
     }
 
-    pub(super) fn suspect_late_sources(&mut self, now: Duration) {
+    pub(super) fn suspect_late_sources(&mut self, peers: &mut Peers, now: Duration) {
         let expected = self.progress.expected.iter();
         let late = expected.filter(|(_, one)| one.deadline <= now);
         for (feed, claimed_at) in Vec::from_iter(late.map(|(feed, one)| (*feed, one.claimed_at))) {
             self.progress.expected.remove(&feed);
             if feed == FeedId::Blocks {
-                self.suspect_block_source(now);
+                self.suspect_block_source(peers, now);
             } else if self.progress.lacked_at > claimed_at || self.blocks.is_waiting(now) {
                 // A claim may be false, so it counts only if this node has lacked transactions.
-                let is_silent = self.progress.advanced_at(&feed) <= claimed_at;
-                self.suspect_source(feed, is_silent, now);
+                self.suspect_source(peers, feed, now);
             }
         }
     }
 
     /// Validators and their relays get no feed of blocks, and learn from these packets whether
     /// their sources lag. Call this each second.
-    pub fn tell_positions(&mut self, now: Duration) -> Vec<Route> {
+    pub fn tell_positions(&self, peers: &mut Peers, now: Duration) -> Vec<Route> {
         let arrived = &self.progress.arrived;
-        let mut peers = Vec::from_iter(self.peers.values_mut());
-        peers.retain(|peer| (peer.is_validator || peer.gets_votes) && !peer.told.offers.is_empty());
-        peers.sort_by_key(|peer| peer.told_positions_at);
-        let tell = |peer: &mut super::RelayPeer| {
-            let offered = peer.told.offers.keys().filter(|feed| peer.lacks(feed));
+        let mut peers = Vec::from_iter(
+            peers
+                .listeners_mut()
+                .filter(|peer| peer.leads_to_validator()),
+        );
+        peers.sort_by_key(|peer| peer.feeds.told_positions_at);
+        let tell = |peer: &mut Peer| {
+            let offered = peer
+                .feeds
+                .told
+                .offers
+                .keys()
+                .filter(|feed| peer.lacks(feed));
             let positions: FeedPositions = offered
                 .filter_map(|feed| Some((*feed, *arrived.get(feed)?)))
                 .collect();
-            if positions == peer.told_positions {
+            if positions == peer.feeds.told_positions {
                 return None;
             }
-            peer.told_positions = positions.clone();
-            peer.told_positions_at = now;
+            peer.feeds.told_positions = positions.clone();
+            peer.feeds.told_positions_at = now;
             let packet = Packet::Positions(positions).into();
             Some(Route::Direct(vec![peer.link.key], vec![packet]))
         };

@@ -1,14 +1,11 @@
-//! Decides which subscribers get a slot, and from that the offers and the plan of the sender.
+//! Decides which subscribers get a slot, and from that the offers and each peer's shares.
 
-use super::{
-    Relay,
-    peer::{RelayPeer, SlotGrant},
-};
+use super::{Relay, sources::FeedSource};
 use crate::{
-    envelope_sender::{FeedShare, GossipsubPeer, LinkPriority, PlannedLink, SendingPlan},
-    feed::{FeedId, FeedOffer, FeedPurpose},
+    feed::{FeedId, FeedOffer, FeedPosition, FeedPurpose, ShortId},
+    link::{FeedShare, LinkPriority},
+    peers::Peers,
 };
-use ledger::{keys::PublicKey, validators::ValidatorSet};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A follower's slots for one feed. If one validator has all the load, such a follower sends as
@@ -16,201 +13,170 @@ use std::collections::{BTreeMap, BTreeSet};
 const SLOTS_PER_FEED: usize = 3;
 /// A follower has one slot for each feed, so that it sends as much as it gets, but at least these.
 const SLOTS_MIN: usize = 5;
-/// The peers that gossipsub serves although they are neither configured nor lead to a validator.
-const GOSSIPSUB_STRANGERS_MAX: usize = 2;
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Slots {
-    grants: BTreeMap<PublicKey, BTreeMap<FeedId, SlotGrant>>,
     /// For each feed with subscribers: their highest priority, and how many have a slot.
     feeds: BTreeMap<FeedId, (LinkPriority, usize)>,
     free: usize,
 }
 
 impl Slots {
-    pub fn of(&self, peer: &PublicKey) -> Option<&BTreeMap<FeedId, SlotGrant>> {
-        self.grants.get(peer)
-    }
-
     fn is_full(&self, feed: &FeedId) -> bool {
         let taken = self.feeds.get(feed).map_or(0, |(_, taken)| *taken);
         self.free == 0 || taken >= SLOTS_PER_FEED
     }
-}
 
-impl Relay {
-    pub(super) fn assign_slots(&self, validators: &ValidatorSet, reaches_quorum: bool) -> Slots {
-        let is_validator = self.is_validator();
-        let own_feed = FeedId::Envelopes(self.own);
-        let known = self.peers.values().filter(|peer| peer.is_known_relay());
-        let with_known_relay = BTreeSet::from_iter(known.flat_map(RelayPeer::feeds_for_validators));
-        let mut requests = Vec::new();
-        for peer in self.peers.values() {
-            for (feed, since) in &peer.subscribed_since {
-                let exists = match feed {
-                    FeedId::Blocks => true,
-                    FeedId::Envelopes(origin) => validators.get(origin).is_some(),
-                };
-                if let Some(subscription) = peer.subscription(feed).filter(|_| exists) {
-                    let needs_relay = !reaches_quorum && !with_known_relay.contains(feed);
-                    let is_urgent = subscription.purpose == FeedPurpose::Validators
-                        && peer.counts_as_relay(needs_relay);
-                    // Followers keep the order of age, so that their trees stay as they are.
-                    let claims = is_validator.then_some((
-                        !peer.link.is_configured,
-                        subscription.purpose == FeedPurpose::Itself,
-                    ));
-                    // Without the first subscriber of a root, there would be no tree.
-                    let is_root = self
-                        .sources
-                        .get(feed)
-                        .is_some_and(|one| one.root == self.own_id());
-                    requests.push((!is_urgent, claims, !is_root, *since, *feed, peer.link.key));
-                }
-            }
-        }
-        requests.sort();
-        let mut slots = Slots {
-            free: SLOTS_MIN.max(validators.len() + 1),
-            ..Slots::default()
-        };
-        let mut has_slot = BTreeSet::new();
-        for (is_for_follower, .., feed, peer) in requests {
-            let is_full = is_for_follower && slots.is_full(&feed);
-            let priority = if !is_for_follower {
-                LinkPriority::Validator
-            } else if is_validator && feed != own_feed && feed != FeedId::Blocks {
-                LinkPriority::Spare
-            } else if has_slot.insert(feed) || !is_validator && !is_full {
-                LinkPriority::Slot
-            } else {
-                LinkPriority::Spare
-            };
-            let (_, taken) = slots.feeds.entry(feed).or_insert((priority, 0));
-            if priority != LinkPriority::Spare {
-                *taken += 1;
-                slots.free = slots.free.saturating_sub(1);
-            }
-            let grants = slots.grants.entry(peer).or_default();
-            grants.insert(feed, SlotGrant { priority, is_full });
-        }
-        slots
-    }
-
-    pub(super) fn purpose(&self, feed: &FeedId, slots: &Slots) -> FeedPurpose {
-        let is_older_relay = |peer: &RelayPeer| {
-            (peer.is_validator || peer.gets_votes)
-                && !peer.link.has_heartbeats()
-                && peer.lacks(feed)
-        };
-        match slots.feeds.get(feed) {
-            _ if self.is_validator() || self.peers.values().any(is_older_relay) => {
-                FeedPurpose::Validators
-            }
+    /// For whom this node wants a feed. `votes`: it is a validator itself.
+    pub fn purpose(&self, feed: &FeedId, votes: bool) -> FeedPurpose {
+        match self.feeds.get(feed) {
+            _ if votes => FeedPurpose::Validators,
             Some((LinkPriority::Validator, _)) => FeedPurpose::Validators,
             Some(_) => FeedPurpose::Followers,
             None => FeedPurpose::Itself,
         }
     }
+}
 
-    pub(super) fn own_offers(&self, slots: &Slots) -> BTreeMap<FeedId, FeedOffer> {
+impl Relay {
+    fn number_new_subscriptions(&mut self, peers: &mut Peers) {
+        for peer in peers.listeners_mut() {
+            let before = std::mem::take(&mut peer.feeds.subscribed_since);
+            let mut number = |feed: &FeedId| {
+                self.subscriptions += 1;
+                (
+                    *feed,
+                    before.get(feed).copied().unwrap_or(self.subscriptions),
+                )
+            };
+            peer.feeds.subscribed_since =
+                peer.subscriptions().map(|(feed, _)| number(feed)).collect();
+        }
+    }
+
+    pub(super) fn assign_slots(&mut self, peers: &mut Peers) -> Slots {
+        self.number_new_subscriptions(peers);
+        let (votes, reaches_quorum) = (peers.votes(), peers.reaches_quorum());
+        let known = peers
+            .listeners()
+            .filter(|peer| peer.is_known_relay() && !peer.is_silent());
+        let relayed = known.flat_map(|peer| peer.subscriptions());
+        let relayed = relayed.filter(|(_, one)| one.purpose == FeedPurpose::Validators);
+        let with_known_relay = BTreeSet::from_iter(relayed.map(|(feed, _)| *feed));
+        let own_id = ShortId::of(&peers.own);
+        let mut requests = Vec::new();
+        for peer in peers.listeners() {
+            for (feed, subscription) in peer
+                .subscriptions()
+                .filter(|(feed, _)| peers.has_feed(feed))
+            {
+                // A relay sets the pace, and any peer could claim to be one. So an unknown one
+                // counts only where no other path is known.
+                let needs_relay = !reaches_quorum && !with_known_relay.contains(feed);
+                let is_relay = peer.is_known_relay() || peer.leads_to_validator() && needs_relay;
+                let is_for_follower = subscription.purpose != FeedPurpose::Validators || !is_relay;
+                // Followers keep the order of age, so that their trees stay as they are.
+                let claims = votes.then_some((
+                    !peer.link.is_configured,
+                    subscription.purpose == FeedPurpose::Itself,
+                ));
+                // Without the first subscriber of a root, there would be no tree.
+                let is_root = self.sources.get(feed).is_some_and(|one| one.root == own_id);
+                let since = peer.feeds.subscribed_since[feed];
+                let order = (!peer.sets_pace(), claims, !is_root, since);
+                requests.push((
+                    is_for_follower,
+                    order,
+                    *feed,
+                    peer.address,
+                    subscription.after,
+                ));
+            }
+        }
+        requests.sort_by_key(|(is_for_follower, order, ..)| (*is_for_follower, *order));
+        let validators = peers.validators().map_or(0, |set| set.len());
+        let mut slots = Slots {
+            feeds: BTreeMap::new(),
+            free: SLOTS_MIN.max(validators + 1),
+        };
+        let own_feed = FeedId::Envelopes(peers.own);
+        let mut has_slot = BTreeSet::new();
+        peers.all_mut().for_each(|peer| peer.feeds.shares.clear());
+        for (is_for_follower, _, feed, address, after) in requests {
+            let is_full = is_for_follower && slots.is_full(&feed);
+            let Some(peer) = peers.listener_mut(&address) else {
+                continue;
+            };
+            let priority = if !is_for_follower {
+                LinkPriority::Validator
+            } else if !peer.takes_subscriptions
+                || votes && feed != own_feed && feed != FeedId::Blocks
+            {
+                LinkPriority::Spare
+            } else if has_slot.insert(feed) || !votes && !is_full {
+                LinkPriority::Slot
+            } else {
+                LinkPriority::Spare
+            };
+            let share = FeedShare {
+                priority,
+                is_full,
+                after,
+            };
+            peer.feeds.shares.insert(feed, share);
+            if !peer.is_silent() {
+                let (_, taken) = slots.feeds.entry(feed).or_insert((priority, 0));
+                if priority != LinkPriority::Spare {
+                    *taken += 1;
+                    slots.free = slots.free.saturating_sub(1);
+                }
+            }
+        }
+        slots
+    }
+
+    /// This node's own envelopes go to its upstream, or else to all validators, without a subscription.
+    pub(super) fn share_own_feed(&self, peers: &mut Peers) {
+        let own_feed = FeedId::Envelopes(peers.own);
+        let share = FeedShare {
+            priority: LinkPriority::Validator,
+            is_full: false,
+            // The previous upstream may have frozen with the last envelopes.
+            after: self.upstream.map(|_| FeedPosition::BEFORE_ALL),
+        };
+        for peer in peers.listeners_mut() {
+            if self
+                .upstream
+                .map_or(peer.is_validator, |upstream| upstream == peer.link.key)
+            {
+                peer.feeds.shares.insert(own_feed, share);
+            }
+        }
+    }
+
+    pub(super) fn own_offers(&self, peers: &Peers, slots: &Slots) -> BTreeMap<FeedId, FeedOffer> {
         if self.is_behind {
             return BTreeMap::new();
         }
-        let own = self.own_id();
+        let (own, votes) = (ShortId::of(&peers.own), peers.votes());
         let offer = |feed: FeedId, via: &[_], root| {
             let offer = FeedOffer {
                 path: [via, &[own]].concat(),
                 root,
-                is_full: !self.is_validator() && (self.is_saturated || slots.is_full(&feed)),
+                is_full: !votes && (self.is_full || slots.is_full(&feed)),
             };
             (feed, offer)
         };
-        let sources = self.sources.iter();
+        // Subscribers may not be connected to a silent relay, and would keep waiting for it.
+        let is_open = |source: &FeedSource| {
+            peers
+                .get(&source.peer)
+                .is_some_and(|peer| peer.is_validator || !peer.is_silent())
+        };
+        let sources = self.sources.iter().filter(|(_, source)| is_open(source));
         let relayed = sources.map(|(feed, source)| offer(*feed, &source.path, source.root));
-        let decides_blocks = !self.is_validator() && !self.needs_blocks();
+        let decides_blocks = !votes && self.decides_blocks();
         let blocks = decides_blocks.then(|| offer(FeedId::Blocks, &[], own));
         relayed.chain(blocks).collect()
-    }
-
-    pub(super) fn plan(&self, slots: &Slots, reaches_quorum: bool) -> SendingPlan {
-        let mut plan = SendingPlan::default();
-        let mut strangers = 0;
-        let is_configured_relay = |peer: &RelayPeer| peer.is_known_relay() && !peer.is_validator;
-        let needs_relay = !reaches_quorum && !self.peers.values().any(is_configured_relay);
-        for peer in self
-            .peers
-            .values()
-            .filter(|peer| peer.link.protocol.is_some())
-        {
-            if let Some(stream) = peer.paced_stream() {
-                plan.links.push(PlannedLink {
-                    key: peer.link.key,
-                    address: peer.address,
-                    stream,
-                    has_feeds: peer.link.has_heartbeats(),
-                    is_downstream: self.is_downstream(peer),
-                    shares: self.shares_of(peer, slots, needs_relay),
-                });
-            }
-            if peer.link.has_heartbeats() {
-                continue;
-            }
-            let is_essential = peer.counts_as_relay(needs_relay)
-                || self.upstream == Some(peer.link.key)
-                || peer.link.is_configured && !reaches_quorum;
-            let is_stranger = !is_essential && !peer.link.is_configured;
-            strangers += usize::from(is_stranger);
-            if !is_stranger || strangers <= GOSSIPSUB_STRANGERS_MAX {
-                plan.gossipsub.push(GossipsubPeer {
-                    key: peer.link.key,
-                    address: peer.address,
-                    is_essential,
-                    is_unpaced: peer.paced_stream().is_none(),
-                    needs: peer.link.needs.clone(),
-                });
-            }
-        }
-        plan
-    }
-
-    fn shares_of(
-        &self,
-        peer: &RelayPeer,
-        slots: &Slots,
-        needs_relay: bool,
-    ) -> BTreeMap<FeedId, FeedShare> {
-        let grants = slots.of(&peer.link.key).into_iter().flatten();
-        let share = |(feed, grant): (&FeedId, &SlotGrant)| {
-            let share = FeedShare {
-                priority: grant.priority,
-                after: peer.subscription(feed).and_then(|one| one.after),
-            };
-            (*feed, share)
-        };
-        let mut shares: BTreeMap<_, _> = grants.map(share).collect();
-        let unasked = if !self.is_validator() {
-            let is_target = match self.upstream {
-                Some(upstream) => upstream == peer.link.key,
-                None => peer.is_validator,
-            };
-            is_target.then_some(LinkPriority::Validator)
-        } else if peer.is_validator {
-            Some(LinkPriority::Validator)
-        } else if peer.link.has_heartbeats() {
-            None
-        } else if peer.counts_as_relay(needs_relay) {
-            Some(LinkPriority::Validator)
-        } else {
-            Some(LinkPriority::Spare)
-        };
-        if let Some(priority) = unasked {
-            let share = FeedShare {
-                priority,
-                after: None,
-            };
-            shares.insert(FeedId::Envelopes(self.own), share);
-        }
-        shares
     }
 }

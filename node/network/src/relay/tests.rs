@@ -3,17 +3,19 @@
 
 use super::*;
 use crate::{
-    Fetched, HEARTBEAT_VERSION, Needs,
-    envelope_sender::LinkPriority,
+    Fetched, Needs, PeerLink,
     feed::{FeedPosition, FeedPurpose, PATH_NODES_MAX},
+    legacy::complete_greetings,
+    link::LinkPriority,
     packet::DecidedBlock,
+    peers::tests::{link, table},
 };
 use ledger::{
     certificate::{BlockProposal, Certificate, Vote, VoteKind},
     envelope::EnvelopeId,
     hash::{BlockHash, ChainId},
     keys::Signature,
-    test_chain::{header, key, keys, validator_set},
+    test_chain::{header, key, keys},
     units::Round,
 };
 use replica::{
@@ -27,7 +29,7 @@ use std::{collections::BTreeSet, ops::Range};
 struct Relays {
     relays: BTreeMap<u8, Relay>,
     links: BTreeMap<u8, BTreeMap<u8, PeerLink>>,
-    plans: BTreeMap<u8, SendingPlan>,
+    tables: BTreeMap<u8, Peers>,
     numbers: BTreeMap<PublicKey, u8>,
     now: Duration,
 }
@@ -45,21 +47,13 @@ impl Relays {
     fn new(pairs: &[(u8, u8)]) -> Self {
         let mut all = Self::default();
         for (node, peer) in pairs.iter().flat_map(|(a, b)| [(*a, *b), (*b, *a)]) {
-            let link = PeerLink {
-                key: key(peer).public_key(),
-                is_configured: false,
-                stream: Some(1),
-                needs: None,
-                protocol: Some(HEARTBEAT_VERSION),
-                receives_gossip: true,
-            };
+            let link = link(peer);
             all.numbers.insert(link.key, peer);
             all.links.entry(node).or_default().insert(peer, link);
         }
         for node in all.links.keys() {
-            let mut relay = Relay::new(key(*node).address());
-            relay.set_validators(&validator_set(&keys(1, 4)));
-            all.relays.insert(*node, relay);
+            all.relays.insert(*node, Relay::default());
+            all.tables.insert(*node, table(*node, []));
         }
         all.settle();
         all
@@ -71,16 +65,20 @@ impl Relays {
         for _ in 0..100 {
             self.now += Duration::from_millis(100);
             for (node, relay) in &mut self.relays {
-                relay.set_links(&Vec::from_iter(self.links[node].values().cloned()));
-                let update = relay.update(self.now).unwrap();
-                self.plans.insert(*node, update.plan);
+                let table = self.tables.get_mut(node).unwrap();
+                table.replace(self.links[node].values().cloned().collect());
+                complete_greetings(table);
+                relay.wake();
+                relay.update(table, self.now).unwrap();
+                // All peers acknowledge probes.
+                table.all_mut().for_each(|peer| peer.record_heard(self.now));
                 let peers = Vec::from_iter(self.links[node].keys().copied());
                 let unreached = (1..=4).filter(|one| one != node && !peers.contains(one));
                 let unreached: BTreeSet<_> = unreached.map(|one| key(one).address()).collect();
                 for peer in peers {
                     let needs = Needs {
                         unreached: unreached.clone(),
-                        feeds: relay.greeting(&keys[&peer]),
+                        feeds: table.get(&keys[&peer]).unwrap().feeds.told.clone(),
                         ..Needs::default()
                     };
                     let link = self.links.get_mut(&peer).unwrap().get_mut(node).unwrap();
@@ -92,7 +90,7 @@ impl Relays {
 
     fn remove(&mut self, node: u8) {
         self.relays.remove(&node);
-        self.plans.remove(&node);
+        self.tables.remove(&node);
         for links in self.links.values_mut() {
             links.remove(&node);
         }
@@ -111,9 +109,15 @@ impl Relays {
 
     /// How many copies of feeds a node sends to followers.
     fn copies(&self, node: u8) -> usize {
-        let links = self.plans[&node].links.iter();
-        let followers = links.filter(|link| self.numbers[&link.key] > 4);
-        followers.map(|link| link.shares.len()).sum()
+        let followers = self.tables[&node].all().filter(|peer| !peer.is_validator);
+        followers.map(|peer| peer.feeds.shares.len()).sum()
+    }
+
+    fn node(&mut self, node: u8) -> (&mut Relay, &mut Peers) {
+        (
+            self.relays.get_mut(&node).unwrap(),
+            self.tables.get_mut(&node).unwrap(),
+        )
     }
 }
 
@@ -123,8 +127,7 @@ fn connected_followers_form_shallow_trees_with_one_root() {
     relays.settle();
     assert_eq!((1..=4).map(|node| relays.copies(node)).sum::<usize>(), 5);
     for follower in 5..29 {
-        // It gets five feeds, and sends less than twice as much.
-        assert!(relays.copies(follower) < 10, "{}", relays.copies(follower));
+        assert!(relays.copies(follower) <= 6, "{}", relays.copies(follower));
         for feed in (1..=4).map(feed).chain([FeedId::Blocks]) {
             assert!(relays.depth(follower, feed).unwrap() <= 8);
         }
@@ -154,24 +157,29 @@ fn a_tree_outlives_its_root_and_ends_with_its_validator() {
 }
 
 #[test]
-fn a_source_that_stays_behind_is_replaced() {
+fn a_source_that_stays_behind_is_replaced_unless_this_node_is_overloaded() {
     let mut relays = Relays::new(&pairs(1..9));
     let node = (5..9)
         .find(|n| relays.depth(*n, feed(1)) > Some(1))
         .unwrap();
     let before = relays.source(node, feed(1));
-    let claim = |relays: &mut Relays, sequence, arrived| {
+    let mut claim = |sequence, arrived, is_overloaded| {
         let position = |sequence| FeedPosition { run: 1, sequence };
-        let relay = relays.relays.get_mut(&node).unwrap();
+        let now = relays.now;
+        let (relay, peers) = relays.node(node);
         let positions = [(feed(1), position(sequence))].into();
-        relay.receive_positions(&key(2).public_key(), &positions, relays.now);
-        relay.record_envelope(key(1).address(), position(arrived), true, relays.now);
-        relay.record_answer(&Fetched::Bodies(Vec::new()), relays.now + REVIEW_EVERY);
+        relay.receive_positions(peers.get(&link(2).key).unwrap(), &positions, now);
+        relay.record_envelope(peers, key(1).address(), position(arrived), true, now);
+        relay.record_answer(&Fetched::Bodies(Vec::new()), now + REVIEW_EVERY);
+        if is_overloaded {
+            peers.record_overload(now);
+        }
         relays.settle();
         relays.source(node, feed(1))
     };
-    assert_eq!(claim(&mut relays, 5, 5), before);
-    assert_ne!(claim(&mut relays, 9, 8), before);
+    assert_eq!(claim(5, 5, false), before);
+    assert_eq!(claim(7, 6, true), before);
+    assert_ne!(claim(9, 8, false), before);
 }
 
 #[test]
@@ -179,10 +187,9 @@ fn a_validator_has_one_slot_for_its_feed_and_one_for_the_blocks() {
     let mut links = pairs(1..5);
     links.extend((5..9).map(|follower| (1, follower)));
     let relays = Relays::new(&links);
-    let shares = relays.plans[&1]
-        .links
-        .iter()
-        .flat_map(|link| link.shares.values());
+    let shares = relays.tables[&1]
+        .all()
+        .flat_map(|peer| peer.feeds.shares.values());
     let priorities = Vec::from_iter(shares.map(|share| share.priority));
     let count = |priority| priorities.iter().filter(|one| **one == priority).count();
     assert_eq!(count(LinkPriority::Validator), 3);
@@ -197,7 +204,8 @@ fn one_node_passes_on_what_a_follower_sends() {
     let relays = Relays::new(&links);
     let forwarding = |node, follower: u8| {
         let follower = key(follower).public_key();
-        relays.relays[&node].forwarding(
+        forwarding(
+            &relays.tables[&node],
             &follower,
             &EnvelopeId {
                 origin: follower,
@@ -226,18 +234,16 @@ fn an_unknown_relay_sets_the_pace_only_if_no_known_one_wants_the_feed() {
             subscription.purpose = FeedPurpose::Validators;
             link.is_configured = is_configured && node == 6;
         }
-        let sentry = relays.relays.get_mut(&5).unwrap();
-        sentry.set_links(&Vec::from_iter(links.into_values()));
-        sentry.set_votes(VoteRelaying {
-            served: [6, 7].map(|node| key(node).address()).into(),
-            gets_all: false,
-        });
-        let plan = sentry.update(relays.now).unwrap().plan;
-        [6, 7].map(|node| {
-            let mut links = plan.links.iter();
-            let link = links.find(|link| link.address == key(node).address());
-            link.unwrap().shares[&feed(1)].priority
-        })
+        let now = relays.now;
+        let (sentry, peers) = relays.node(5);
+        peers.replace(links.into_values().collect());
+        complete_greetings(peers);
+        for peer in peers.all_mut() {
+            peer.votes.served = [key(1).address()].into();
+        }
+        sentry.wake();
+        sentry.update(peers, now);
+        [6, 7].map(|node| peers.get(&link(node).key).unwrap().feeds.shares[&feed(1)].priority)
     };
     assert_eq!(priorities(false), [LinkPriority::Validator; 2]);
     assert_eq!(
@@ -249,17 +255,18 @@ fn an_unknown_relay_sets_the_pace_only_if_no_known_one_wants_the_feed() {
 #[test]
 fn a_backlog_excuses_only_a_configured_upstream() {
     for is_configured in [true, false] {
-        let mut links = pairs(1..7);
-        links.extend([(5, 7), (6, 7)]);
+        let mut links = pairs(1..5);
+        links.extend([(1, 5), (2, 5), (3, 6), (4, 6), (5, 7), (6, 7)]);
         let mut relays = Relays::new(&links);
         for link in relays.links.get_mut(&7).unwrap().values_mut() {
             link.is_configured = is_configured;
         }
         relays.settle();
-        let relay = relays.relays.get_mut(&7).unwrap();
+        let now = relays.now;
+        let (relay, peers) = relays.node(7);
         let before = relay.upstream;
-        relay.suspect_upstream(&key(9).public_key(), true, relays.now);
-        relay.update(relays.now);
+        relay.suspect_upstream(peers, &key(9).public_key(), true, now);
+        relay.update(peers, now);
         assert_eq!(relay.upstream == before, is_configured);
     }
 }
@@ -308,7 +315,8 @@ fn decided(height: u64) -> (DecidedBlock, Certificate) {
 #[test]
 fn blocks_whose_transactions_were_sent_before_a_follower_listened_are_fetched() {
     let mut relays = Relays::new(&pairs(1..6));
-    let (relay, now) = (relays.relays.get_mut(&5).unwrap(), relays.now);
+    let now = relays.now;
+    let (relay, peers) = relays.node(5);
     let source = relay.source_of(&FeedId::Blocks).unwrap();
     let receive = |relay: &mut Relay, height| {
         assert!(relay.receive_block(source, &decided(height).0, now));
@@ -317,7 +325,7 @@ fn blocks_whose_transactions_were_sent_before_a_follower_listened_are_fetched() 
     receive(relay, 1);
     receive(relay, 2);
     let (first, certificate) = decided(1);
-    relay.commit(&certificate, None, first.votes, now);
+    relay.commit(peers, &certificate, None, first.votes, now);
     receive(relay, 3);
     // A node that is behind asks its peers to send no transactions.
     relay.set_condition(true, false);

@@ -1,5 +1,5 @@
-//! Decides where consensus messages go. It is a pure state machine beside the replica: verified
-//! messages and the list of peers go in, and [`Route`]s come out.
+//! Decides where consensus messages go. Verified messages and the table of peers go
+//! in, and [`Route`]s come out.
 //!
 //! Votes go straight to validators, because with gossip a node gets several copies of each. The
 //! receiver says what it needs: a sender cannot tell a validator that is down from one behind a relay.
@@ -12,9 +12,8 @@
 //! - For a validator that it is not connected to, it asks two peers that are, or else more peers.
 //!   A follower asks on in turn. A validator that is down costs nothing.
 //! - A set of votes is large, and most validators have its votes. So each node passes it to a few.
-//! - Followers get decided blocks as a feed (see `relay`). Among earlier releases, which offer no
-//!   feeds, a follower asks two validators for each block with its certificate.
-//! - A peer without a direct stream gets all messages by gossipsub, which no other peer gets.
+//! - While a validator keeps gaining links to other validators, it is still dialling. It then calls
+//!   none of the missing ones unreached, which would recruit relays for each.
 //! - Only a few peers are served that are neither validators nor configured.
 //!
 //! # Faulty validators
@@ -25,24 +24,22 @@
 //!   So double signing is noticed even if it delays nothing.
 
 mod held;
-mod links;
+mod needs;
 mod repair;
 #[cfg(test)]
 mod tests;
 
-pub use links::PeerLink;
-
-use crate::{greeting::Needs, packet::Packet};
+use crate::{
+    greeting::Needs,
+    packet::Packet,
+    peers::{Peer, Peers},
+};
 use held::{HeldHeight, HeldMessage};
 use ledger::{
-    certificate::Certificate,
-    hash::Address,
-    keys::PublicKey,
-    state::entries::ValidatorSets,
-    units::{Height, Power},
-    validators::ValidatorSet,
+    certificate::Certificate, hash::Address, keys::PublicKey, state::entries::ValidatorSets,
+    units::Height,
 };
-use links::{FEW_PEERS, LinkState, Links, StrangerRoom, Turns};
+use needs::{RelayChoice, needs_relayed};
 use repair::StuckTimer;
 use replica::message::{Message, SignedVote, VoteSet};
 use std::{
@@ -54,33 +51,16 @@ use std::{
 /// The validators that get a message which every node may send. Sending it to all would make the
 /// traffic of a failed round grow with the cube of their number.
 const FAN_OUT: usize = 4;
-/// Each peer beyond the first few adds this to the pause between two changes of the greetings.
-/// Otherwise each new connection of a forming network would cause a greeting to every peer.
-const GREETING_PAUSE_PER_PEER: Duration = Duration::from_millis(50);
-/// How often a node without a vote may change the validators that send it blocks.
-const FEEDERS_PAUSE: Duration = Duration::from_secs(1);
+/// Each greeting adds this to the pause before the next change. A validator is done dialling when
+/// it has gained no link for this time for each validator.
+const GREETING_PAUSE: Duration = Duration::from_millis(30);
 
 /// Something to send. Routes must be taken in order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Route {
     /// Send all packets to each of the peers, on their direct streams.
     Direct(Vec<PublicKey>, Vec<Arc<Packet>>),
-    /// Publish a message to these peers, which have no direct streams.
-    Gossip {
-        to: Vec<PublicKey>,
-        packet: Arc<Packet>,
-        is_own: bool,
-    },
     Greeting(PublicKey, Needs),
-}
-
-/// What a node does for the votes of others.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct VoteRelaying {
-    /// The peers that get votes from it.
-    pub served: BTreeSet<Address>,
-    /// Whether it asks for the messages of all validators.
-    pub gets_all: bool,
 }
 
 /// The last decided block.
@@ -108,25 +88,25 @@ impl Decision {
 }
 
 /// One node's routing. Times count from any fixed moment, on a clock that never goes back.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Router {
-    own: Address,
     /// The height that is being decided. `None` until [`Router::begin`].
     height: Option<Height>,
     /// Those of this height and the next.
     validators: BTreeSet<Address>,
     /// The sorted validators of this height, and those of the next.
     voters: [Vec<Address>; 2],
-    links: Links,
-    /// The validators of this height, with their powers.
-    next_set: Option<ValidatorSet>,
-    /// The signers that some peer gets. Cached like `gossip_peers`, so that a vote reads no links.
+    /// The signers that some peer gets. It is cached, so that a vote reads no peers.
     served: BTreeSet<Address>,
-    gossip_peers: Vec<PublicKey>,
-    room: StrangerRoom,
-    wants_blocks: bool,
-    /// Set when it may have changed, until it is taken.
-    relaying: Option<VoteRelaying>,
+    /// Whether this node asks for the messages of all validators.
+    pub gets_all: bool,
+    /// Whether that or the peers that get votes may have changed, until the relay is told.
+    pub has_new_roles: bool,
+    /// The validators that this node has said it is not connected to.
+    unreached: BTreeSet<Address>,
+    /// The most validators that it was connected to at once, and until when it waits for more.
+    reached_max: usize,
+    dials_until: Duration,
     /// The messages of this height and the next.
     held: BTreeMap<Height, HeldHeight>,
     decision: Option<Decision>,
@@ -140,39 +120,21 @@ pub struct Router {
     doubts_relays_until: Option<Duration>,
     /// Chooses the validators of the next fan-out.
     fan_out_turn: usize,
-    /// Chooses the peers to ask for help, or for blocks.
+    /// Chooses the peers to ask for help.
     turn: usize,
-    turn_ends: Duration,
+    /// Chooses the strangers that get votes.
+    stranger_turn: usize,
     routes: Vec<Route>,
 }
 
 impl Router {
     pub fn new(own: &PublicKey) -> Self {
+        // Nodes begin with different peers.
         Self {
-            own: own.address(),
-            height: None,
-            validators: BTreeSet::new(),
-            links: Links::default(),
-            next_set: None,
-            served: BTreeSet::new(),
-            gossip_peers: Vec::new(),
-            room: StrangerRoom::default(),
-            wants_blocks: false,
-            relaying: None,
-            held: BTreeMap::new(),
-            decision: None,
-            due_repeats: BTreeSet::new(),
-            voters: Default::default(),
-            stuck: StuckTimer::default(),
-            greet_from: Duration::ZERO,
-            has_due_greetings: false,
-            relay_turn: own.0[1].into(),
-            doubts_relays_until: None,
-            fan_out_turn: own.0[2].into(),
-            // Nodes begin with different peers.
             turn: own.0[0].into(),
-            turn_ends: Duration::ZERO,
-            routes: Vec::new(),
+            relay_turn: own.0[1].into(),
+            fan_out_turn: own.0[2].into(),
+            ..Self::default()
         }
     }
 
@@ -182,189 +144,180 @@ impl Router {
     }
 
     /// The replica runs, with the state after the block of `height`. Until then nothing is asked for.
-    pub fn begin(&mut self, height: Height, sets: &ValidatorSets) {
+    pub fn begin(
+        &mut self,
+        peers: &mut Peers,
+        height: Height,
+        sets: &ValidatorSets,
+        now: Duration,
+    ) {
         self.height = Some(height.next());
         self.stuck = StuckTimer::new(sets.next.len());
-        self.voters =
+        let voters: [Vec<Address>; 2] =
             [&sets.next, &sets.after_next].map(|set| set.iter().map(|one| one.address).collect());
-        let validators: BTreeSet<Address> = self.voters.iter().flatten().copied().collect();
-        if validators != self.validators || self.next_set.as_ref() != Some(&sets.next) {
-            self.next_set = Some(sets.next.clone());
-            self.validators = validators;
-            self.ask_peers();
+        if voters != self.voters {
+            self.validators = voters.iter().flatten().copied().collect();
+            self.voters = voters;
+            self.greet_from = now;
+            self.follow_peers(peers, [], now);
         }
     }
 
-    /// Sets the key by which peers know this node: with a signer, that changes at a takeover.
-    pub fn set_own(&mut self, own: &PublicKey) {
-        if std::mem::replace(&mut self.own, own.address()) != own.address() {
-            self.ask_peers();
-        }
-    }
-
-    /// Replaces the list of connected peers.
-    pub fn set_links(&mut self, links: Vec<PeerLink>, now: Duration) {
-        self.due_repeats.extend(self.links.replace(links));
+    /// Call this when peers have come or gone, or one has changed its standing. `changed` are those
+    /// that need something else than before.
+    pub fn follow_peers(
+        &mut self,
+        peers: &mut Peers,
+        changed: impl IntoIterator<Item = Address>,
+        now: Duration,
+    ) {
+        self.due_repeats.extend(changed);
         self.has_due_greetings = true;
-        if now < self.greet_from {
-            self.greet(true);
+        let reached = peers
+            .listeners()
+            .filter(|peer| self.validators.contains(&peer.address))
+            .count();
+        if reached > self.reached_max && self.validators.contains(&peers.own) {
+            self.reached_max = reached;
+            let is_complete = reached + 1 >= self.validators.len();
+            self.dials_until = now
+                + pause_for(if is_complete {
+                    0
+                } else {
+                    self.validators.len()
+                });
         }
-        self.tick(now);
-    }
-
-    /// Whether followers should get nothing that is not paced.
-    pub fn set_saturated(&mut self, is_saturated: bool) {
-        self.has_due_greetings |= self.room.is_saturated != is_saturated;
-        self.room.is_saturated = is_saturated;
-    }
-
-    /// Whether this follower needs decided blocks, and no peer offers their feed.
-    pub fn set_wants_blocks(&mut self, wants_blocks: bool) {
-        if std::mem::replace(&mut self.wants_blocks, wants_blocks) != wants_blocks {
-            self.ask_peers();
+        if now < self.next_greetings() {
+            self.greet(peers, |peer| peer.votes.requested.is_none(), now);
         }
+        self.tick(peers, now);
     }
 
-    /// `None` if nothing has changed since the last call.
-    pub const fn take_relaying(&mut self) -> Option<VoteRelaying> {
-        self.relaying.take()
-    }
-
-    /// Repeats the greetings of these peers, because their part about feeds has changed.
-    pub fn greet_again(&mut self, peers: &[PublicKey]) {
-        for peer in peers {
-            let is_greeted = |route: &Route| matches!(route, Route::Greeting(to, _) if to == peer);
-            let link = self.links.0.get(&peer.address());
-            if let Some(needs) = link.and_then(|link| link.requested.clone())
-                && !self.routes.iter().any(is_greeted)
-            {
-                self.routes.push(Route::Greeting(*peer, needs));
-            }
-        }
-    }
-
-    fn serve(&mut self) {
-        self.room.reaches_quorum = self.next_set.as_ref().is_some_and(|set| {
-            let is_reached =
-                |address: &Address| *address == self.own || self.links.0.contains_key(address);
-            let reached = set.iter().filter(|one| is_reached(&one.address));
-            set.is_quorum(Power(reached.map(|one| one.power.0).sum()))
-        });
-        self.links.serve(&self.validators, self.room);
-        let peers = self.links.0.values();
-        self.served = peers
-            .clone()
-            .flat_map(|peer| &peer.served)
-            .copied()
-            .collect();
-        let gossip_peers = peers.filter(|peer| peer.gets_gossip);
-        self.gossip_peers = gossip_peers.map(|peer| peer.link.key).collect();
-        let served = self.links.0.iter();
-        let served = served.filter(|(_, peer)| !peer.served.is_empty() || peer.gets_gossip);
-        self.relaying = Some(VoteRelaying {
-            served: served.map(|(address, _)| *address).collect(),
-            gets_all: self.links.wanted(&self.own, &self.validators).len() == self.validators.len(),
-        });
+    fn next_greetings(&self) -> Duration {
+        self.greet_from.max(self.dials_until)
     }
 
     /// Whether this node votes, or relays votes. Such a node notices when a height is stuck.
-    fn takes_part(&self) -> bool {
-        self.validators.contains(&self.own) || !self.served.is_empty()
+    fn takes_part(&self, own: &Address) -> bool {
+        self.validators.contains(own) || !self.served.is_empty()
     }
 
-    fn ask_peers(&mut self) {
-        self.greet(false);
-    }
-
-    fn greet(&mut self, only_new: bool) {
+    /// Returns the number of greetings.
+    fn greet(&mut self, peers: &mut Peers, is_due: impl Fn(&Peer) -> bool, now: Duration) -> usize {
         if self.height.is_none() {
-            return;
+            return 0;
         }
-        self.serve();
-        if only_new && !self.links.has_ungreeted_peer() {
-            return;
+        needs::serve(peers, &self.validators, self.stranger_turn);
+        self.served = peers
+            .all()
+            .flat_map(|peer| &peer.votes.served)
+            .copied()
+            .collect();
+        self.gets_all = needs::wanted(peers, &self.validators).len() == self.validators.len();
+        self.has_new_roles = true;
+        if !peers.listeners().any(&is_due) {
+            return 0;
         }
-        let turns = Turns {
-            feeders: self.turn,
-            relays: self.relay_turn,
-            doubts_relays: self.doubts_relays_until.is_some(),
-            wants_blocks: self.wants_blocks,
+        let is_unreached = |signer: &&Address| {
+            **signer != peers.own
+                && peers.listener(signer).is_none()
+                && (now >= self.dials_until || self.unreached.contains(signer))
         };
-        for (peer, needs) in self
-            .links
-            .new_needs(&self.own, &self.validators, turns, only_new)
-        {
-            self.routes.push(Route::Greeting(peer, needs));
-        }
+        let unreached = self
+            .validators
+            .iter()
+            .filter(is_unreached)
+            .copied()
+            .collect();
+        self.unreached = unreached;
+        let choice = RelayChoice {
+            turn: self.relay_turn,
+            is_in_doubt: self.doubts_relays_until.is_some(),
+        };
+        let new = needs::new_needs(peers, &self.validators, &self.unreached, choice, is_due);
+        let count = new.len();
+        self.routes.extend(
+            new.into_iter()
+                .map(|(peer, needs)| Route::Greeting(peer, needs)),
+        );
+        count
     }
 
-    /// Whether a message that this peer has gossiped must be forwarded by gossipsub. The list of
-    /// peers lags behind the network, and a peer that it lacks may be one without a direct stream.
-    pub fn forwards_gossip_of(&self, peer: &PublicKey) -> bool {
-        self.gossip_peers.iter().any(|other| other != peer)
-            || !self.links.0.contains_key(&peer.address())
+    /// Repeats the greeting of a peer, because its part about feeds has changed.
+    pub fn greet_again(&mut self, peer: &Peer) {
+        let key = peer.link.key;
+        let is_greeted = |route: &Route| matches!(route, Route::Greeting(to, _) if *to == key);
+        if let Some(needs) = &peer.votes.requested
+            && !self.routes.iter().any(is_greeted)
+        {
+            self.routes.push(Route::Greeting(key, needs.clone()));
+        }
     }
 
     /// The peers that depend on this node for what a validator has sent to all of its own peers:
     /// each follower that is not connected to it, and each validator that has chosen this node as
     /// a relay. So a hundred validators that are still connecting do not all send to each other.
-    pub fn peers_without(&self, validator: &Address) -> Vec<PublicKey> {
-        let lacks_it = |(address, peer): &(&Address, &LinkState)| {
-            let Some(needs) = &peer.link.needs else {
-                return *address != validator;
+    pub fn peers_without(&self, peers: &Peers, validator: &Address) -> Vec<PublicKey> {
+        let lacks_it = |peer: &&Peer| {
+            let Some(needs) = &peer.needs else {
+                return peer.address != *validator;
             };
             needs.unreached.contains(validator)
-                && (needs.signers.contains_key(validator) || !self.validators.contains(address))
+                && (needs.signers.contains_key(validator)
+                    || !self.validators.contains(&peer.address))
         };
-        let peers = self.links.0.iter().filter(lacks_it);
-        peers.map(|(_, peer)| peer.link.key).collect()
+        peers
+            .listeners()
+            .filter(lacks_it)
+            .map(|peer| peer.link.key)
+            .collect()
     }
 
     /// Sends a message of this node.
-    pub fn broadcast(&mut self, message: Message, now: Duration) {
-        let own = self.own;
-        let (held, _) = self.hold(message, None, now);
-        self.gossip(&held, true);
+    pub fn broadcast(&mut self, peers: &Peers, message: Message, now: Duration) {
+        let (held, _) = self.hold(message, &peers.own, None, now);
+        let needs_it = |peer: &Peer| peer.votes.served.contains(&peers.own);
         if held.signer.is_none() {
-            self.fan_out(&[held], |_, peer| peer.served.contains(&own))
+            self.fan_out(peers, &[held], needs_it)
         } else {
-            self.send([&held], |_, peer| peer.served.contains(&own))
+            self.send(peers, [&held], needs_it)
         }
     }
 
     /// Relays a verified message that [passed the filter](replica::filter) to those who need it.
-    pub fn receive(&mut self, from: &PublicKey, message: Message, by_gossip: bool, now: Duration) {
-        let from = from.address();
+    pub fn receive(
+        &mut self,
+        peers: &mut Peers,
+        from: &PublicKey,
+        message: Message,
+        now: Duration,
+    ) {
+        let (own, from) = (peers.own, from.address());
         let is_late = Some(message.height()) < self.height;
-        let (held, is_new) = self.hold(message, Some(from), now);
+        let (held, is_new) = self.hold(message, &own, Some(from), now);
         if is_late {
             if held.is_first_hand && self.contradicts_decision(&held) {
-                self.send_to_validators(&[held]);
+                self.send_to_validators(peers, &[held]);
             }
             return;
         }
-        if is_new
-            && !held.is_first_hand
-            && let Some(peer) = self.links.0.get_mut(&from)
-        {
-            peer.relayed_at = self.height;
+        if is_new && !held.is_first_hand {
+            peers.expect_traffic(now);
+            if let Some(peer) = peers.listener_mut(&from) {
+                peer.votes.relayed_at = self.height;
+            }
         }
-        let own = self.own;
-        let needs_it = |address: &Address, peer: &LinkState| {
-            *address != from && peer.needs_relayed(&held, &own)
-        };
+        let needs_it = |peer: &Peer| peer.address != from && needs_relayed(peer, &held, &own);
         if let Some(signer) = &held.signer {
             if self.served.contains(signer) {
-                self.send([&held], needs_it);
+                self.send(peers, [&held], needs_it);
             }
         } else {
             let spreads = is_new && self.validators.len() > FAN_OUT + 1;
-            self.fan_out(std::slice::from_ref(&held), |address, peer| {
-                needs_it(address, peer) || spreads && *address != from && peer.served.contains(&own)
+            self.fan_out(peers, std::slice::from_ref(&held), |peer| {
+                needs_it(peer)
+                    || spreads && peer.address != from && peer.votes.served.contains(&own)
             });
-        }
-        if !by_gossip {
-            self.gossip(&held, false);
         }
     }
 
@@ -380,6 +333,7 @@ impl Router {
     fn hold(
         &mut self,
         message: Message,
+        own: &Address,
         from: Option<Address>,
         now: Duration,
     ) -> (HeldMessage, bool) {
@@ -389,11 +343,11 @@ impl Router {
             .height
             .is_some_and(|at| about == at || about == at.next());
         let is_new = is_near && self.held.entry(about).or_default().add(&held);
-        if is_new && self.takes_part() {
+        if is_new && self.takes_part(own) {
             self.stuck.start(now);
             if self.height == Some(about) {
                 // A relay has no messages of its own that would show progress.
-                let is_progress = from.is_none() || !self.validators.contains(&self.own);
+                let is_progress = from.is_none() || !self.validators.contains(own);
                 self.stuck.record_progress(is_progress, now);
             }
         }
@@ -404,6 +358,7 @@ impl Router {
     /// through this router, and its certificate as a set of votes.
     pub fn commit(
         &mut self,
+        peers: &mut Peers,
         certificate: &Certificate,
         sets: &ValidatorSets,
         now: Duration,
@@ -414,22 +369,12 @@ impl Router {
             proposal: ended.decided_proposal(certificate),
             certificate: certificate.clone(),
         };
-        if self.links.0.values().any(|peer| peer.gets_blocks) {
-            self.send(&decision.messages(), |_, peer| peer.gets_blocks);
-        }
-        for peer in self.links.0.values_mut() {
-            peer.has_decision = peer.gets_blocks;
-        }
-        self.send_to_validators(&ended.dissent());
-        if decision.proposal.is_none() && self.wants_blocks && now >= self.turn_ends {
-            (self.turn, self.turn_ends) = (self.turn.wrapping_add(1), now + FEEDERS_PAUSE);
-            self.ask_peers();
-        }
+        self.send_to_validators(peers, &ended.dissent());
         let proposal = decision.proposal.as_ref().and_then(HeldMessage::message);
         let messages = (proposal.cloned(), decision.votes());
         self.decision = Some(decision);
-        self.begin(certificate.height, sets);
-        if !self.held.is_empty() && self.takes_part() {
+        self.begin(peers, certificate.height, sets, now);
+        if !self.held.is_empty() && self.takes_part(&peers.own) {
             self.stuck.start(now);
         }
         self.has_due_greetings |= self
@@ -440,76 +385,70 @@ impl Router {
     }
 
     /// When to call [`Router::tick`].
-    pub fn next_tick(&self) -> Option<Duration> {
-        let waiting = self.due_repeats.iter().filter_map(|a| self.links.0.get(a));
-        let greetings = self.has_due_greetings.then_some(self.greet_from);
+    pub fn next_tick(&self, peers: &Peers) -> Option<Duration> {
+        let waiting = self.due_repeats.iter().filter_map(|a| peers.listener(a));
+        let greetings = self.has_due_greetings.then(|| self.next_greetings());
         waiting
-            .map(|peer| peer.repeat_from)
+            .map(|peer| peer.votes.repeat_from)
             .chain(greetings)
             .chain(self.stuck.due)
             .min()
     }
 
-    pub fn tick(&mut self, now: Duration) {
+    pub fn tick(&mut self, peers: &mut Peers, now: Duration) {
         if self.stuck.due.is_some_and(|due| due <= now) {
-            self.ask_for_help(now);
+            self.ask_for_help(peers, now);
         }
-        if self.has_due_greetings && now >= self.greet_from {
-            let further_peers = u32::try_from(self.links.0.len().saturating_sub(FEW_PEERS));
+        if self.has_due_greetings && now >= self.next_greetings() {
             self.has_due_greetings = false;
-            self.greet_from = now + GREETING_PAUSE_PER_PEER * further_peers.unwrap_or(0);
-            self.ask_peers();
+            self.greet_from = now + pause_for(self.greet(peers, |_| true, now));
         }
         for address in std::mem::take(&mut self.due_repeats) {
-            self.repeat(address, now);
+            self.repeat(peers, address, now);
         }
     }
 
-    fn gossip(&mut self, held: &HeldMessage, is_own: bool) {
-        if !self.gossip_peers.is_empty() {
-            self.routes.push(Route::Gossip {
-                to: self.gossip_peers.clone(),
-                packet: Arc::clone(&held.packet),
-                is_own,
-            });
-        }
-    }
-
-    fn send_to_validators(&mut self, messages: &[HeldMessage]) {
+    fn send_to_validators(&mut self, peers: &Peers, messages: &[HeldMessage]) {
         if !messages.is_empty() {
-            self.fan_out(messages, |_, peer| !peer.served.is_empty());
+            self.fan_out(peers, messages, |peer| !peer.votes.served.is_empty());
         }
     }
 
-    /// Like [`Self::send`], but only a few of the validators get the messages, in turn. Validators
-    /// of earlier releases do not pass them on, so all of them do.
-    fn fan_out(&mut self, messages: &[HeldMessage], is_for: impl Fn(&Address, &LinkState) -> bool) {
-        let validators = self.links.0.iter().filter(|(address, peer)| {
-            is_for(address, peer) && peer.link.has_heartbeats() && self.validators.contains(address)
-        });
-        let mut validators = Vec::from_iter(validators.map(|(address, _)| *address));
+    /// Like [`Self::send`], but only a few of the validators get the messages, in turn.
+    fn fan_out(&mut self, peers: &Peers, messages: &[HeldMessage], is_for: impl Fn(&Peer) -> bool) {
+        let validators = peers
+            .all()
+            .filter(|peer| is_for(peer) && self.validators.contains(&peer.address));
+        let mut validators = Vec::from_iter(validators);
         self.fan_out_turn = self.fan_out_turn.wrapping_add(FAN_OUT);
         let first = self.fan_out_turn % validators.len().max(1);
         validators.rotate_left(first);
-        let skipped = BTreeSet::from_iter(validators.into_iter().skip(FAN_OUT));
-        self.send(messages, |address, peer| {
-            is_for(address, peer) && !skipped.contains(address)
+        validators.sort_by_key(|peer| peer.is_silent());
+        let skipped = BTreeSet::from_iter(validators.iter().skip(FAN_OUT).map(|peer| peer.address));
+        self.send(peers, messages, |peer| {
+            is_for(peer) && !skipped.contains(&peer.address)
         });
     }
 
     fn send<'a>(
         &mut self,
+        peers: &Peers,
         messages: impl IntoIterator<Item = &'a HeldMessage>,
-        is_for: impl Fn(&Address, &LinkState) -> bool,
+        is_for: impl Fn(&Peer) -> bool,
     ) {
-        let peers = self.links.0.iter().filter(|(a, peer)| is_for(a, peer));
-        let to: Vec<PublicKey> = peers.map(|(_, peer)| peer.link.key).collect();
-        let packets: Vec<_> = messages
-            .into_iter()
-            .map(|held| Arc::clone(&held.packet))
-            .collect();
+        let to = Vec::from_iter(
+            peers
+                .all()
+                .filter(|peer| is_for(peer))
+                .map(|peer| peer.link.key),
+        );
+        let packets = Vec::from_iter(messages.into_iter().map(|held| Arc::clone(&held.packet)));
         if !to.is_empty() && !packets.is_empty() {
             self.routes.push(Route::Direct(to, packets));
         }
     }
+}
+
+fn pause_for(count: usize) -> Duration {
+    GREETING_PAUSE * u32::try_from(count).unwrap_or(0)
 }

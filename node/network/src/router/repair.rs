@@ -7,8 +7,12 @@
 use super::{
     Decision, Router,
     held::{HeldHeight, HeldMessage},
+    needs::helpers,
 };
-use crate::packet::Packet;
+use crate::{
+    packet::{HeldSummary, Packet},
+    peers::Peers,
+};
 use ledger::{hash::Address, keys::PublicKey};
 use std::{sync::Arc, time::Duration};
 
@@ -18,7 +22,6 @@ pub(super) const STUCK_AFTER: Duration = Duration::from_millis(250);
 pub(super) const STUCK_PAUSE_MAX: Duration = Duration::from_secs(2);
 /// The pauses grow in steps of this many validators: with 100, they are four times as long.
 const VALIDATORS_PER_PAUSE: usize = 32;
-const ASKED_WHEN_STUCK: usize = 2;
 /// After this many requests without an own vote, the chosen relays may be faulty. Other relays
 /// are then chosen, and for a while more of them.
 const DOUBT_RELAYS_AFTER: u32 = 4;
@@ -68,7 +71,8 @@ impl StuckTimer {
 }
 
 impl Router {
-    pub(super) fn ask_for_help(&mut self, now: Duration) {
+    pub(super) fn ask_for_help(&mut self, peers: &mut Peers, now: Duration) {
+        peers.expect_traffic(now);
         self.stuck.requests = self.stuck.requests.saturating_add(1);
         self.stuck.restart(now);
         self.turn = self.turn.wrapping_add(1);
@@ -79,11 +83,11 @@ impl Router {
             self.relay_turn = self.relay_turn.wrapping_add(1);
         }
         if self.stuck.requests >= DOUBT_RELAYS_AFTER {
-            self.room.turn = self.room.turn.wrapping_add(1);
+            self.stranger_turn = self.stranger_turn.wrapping_add(1);
             self.has_due_greetings = true;
         }
         // A relay asks later than the validators, which ask the same.
-        let is_due = self.validators.contains(&self.own) || self.stuck.requests > 1;
+        let is_due = self.validators.contains(&peers.own) || self.stuck.requests > 1;
         let Some(height) = self.height.filter(|_| is_due) else {
             return;
         };
@@ -97,31 +101,24 @@ impl Router {
             summary.votes.clear();
             summary.sets.clear();
         }
-        for address in self
-            .links
-            .choose(&self.validators, ASKED_WHEN_STUCK, self.turn)
-        {
-            let link = &self.links.0[&address].link;
-            let packet = if link.has_heartbeats() {
-                Packet::Holds(summary.clone())
-            } else {
-                let blocks = summary.proposals.iter().map(|(_, block)| *block).collect();
-                Packet::Stuck { height, blocks }
-            };
-            self.routes
-                .push(super::Route::Direct(vec![link.key], vec![Arc::new(packet)]));
-        }
+        let asked = helpers(peers, &self.validators, self.turn);
+        let asked = asked.into_iter().map(|peer| peer.link.key).collect();
+        self.routes.push(super::Route::Direct(
+            asked,
+            vec![Arc::new(Packet::Holds(summary))],
+        ));
     }
 
-    /// Answers [`Packet::Holds`] and [`Packet::Stuck`].
-    pub fn help(&mut self, from: &PublicKey, request: &Packet, now: Duration) {
-        let height = match request {
-            Packet::Holds(summary) => summary.height,
-            Packet::Stuck { height, .. } => *height,
-            _ => return,
-        };
-        let address = from.address();
-        let Some(peer) = self.links.0.get_mut(&address) else {
+    /// Answers [`Packet::Holds`].
+    pub fn help(
+        &mut self,
+        peers: &mut Peers,
+        from: &PublicKey,
+        summary: &HeldSummary,
+        now: Duration,
+    ) {
+        let (height, own, address) = (summary.height, peers.own, from.address());
+        let Some(peer) = peers.listener_mut(&address).map(|peer| &mut peer.votes) else {
             return;
         };
         let is_served = !peer.served.is_empty() || self.validators.contains(&address);
@@ -129,7 +126,7 @@ impl Router {
             return;
         }
         peer.repeat_from = now + REPEAT_PAUSE;
-        if !self.validators.contains(&self.own) && self.height == Some(height) {
+        if !self.validators.contains(&own) && self.height == Some(height) {
             // This relay may have got no message that would have started its timer.
             self.stuck.start(now);
         }
@@ -145,47 +142,41 @@ impl Router {
             !(was_sent && held.proposed().is_some() && now < held.held_at + PROPOSAL_IN_FLIGHT_MAX)
         });
         let voters = &self.voters[usize::from(Some(height) > self.height)];
-        messages.retain(|held| match request {
-            Packet::Holds(summary) => !held.is_in(summary, voters),
-            Packet::Stuck { blocks, .. } => !held.first_proposes(blocks),
-            _ => false,
-        });
-        self.send_again(address, messages);
+        messages.retain(|held| !held.is_in(summary, voters));
+        self.send_again(peers, address, messages);
     }
 
     /// Sends a peer what it needs of the messages that have come before it asked.
-    pub(super) fn repeat(&mut self, address: Address, now: Duration) {
-        let Some(peer) = self.links.0.get_mut(&address) else {
+    pub(super) fn repeat(&mut self, peers: &mut Peers, address: Address, now: Duration) {
+        let Some(peer) = peers.listener_mut(&address).map(|peer| &mut peer.votes) else {
             return;
         };
         if now < peer.repeat_from {
             self.due_repeats.insert(address);
             return;
         }
-        let lacks_decision = peer.gets_blocks && !peer.has_decision;
-        peer.has_decision |= lacks_decision;
-        let decision = self.decision.iter().filter(|_| lacks_decision);
-        let mut messages: Vec<_> = decision.flat_map(Decision::messages).collect();
         // A validator asks one or two peers for the sets, instead of getting them from each.
-        let asks_itself = peer.link.has_heartbeats() && self.validators.contains(&address);
+        let asks_itself = self.validators.contains(&address);
         let repeated = std::mem::replace(&mut peer.repeated, peer.served.clone());
         let is_needed = |held: &&HeldMessage| match &held.signer {
             Some(signer) => peer.served.contains(signer) && !repeated.contains(signer),
             None => !peer.served.is_empty() && repeated.is_empty() && !asks_itself,
         };
         let held = self.held.values().flat_map(HeldHeight::all);
-        messages.extend(held.filter(is_needed).cloned());
+        let messages = Vec::from_iter(held.filter(is_needed).cloned());
         if !messages.is_empty() {
             peer.repeat_from = now + REPEAT_PAUSE;
-            self.send_again(address, messages);
+            self.send_again(peers, address, messages);
         }
     }
 
     /// Leaves out the oldest votes if there are too many.
-    fn send_again(&mut self, address: Address, messages: Vec<HeldMessage>) {
+    fn send_again(&mut self, peers: &Peers, address: Address, messages: Vec<HeldMessage>) {
         let (votes, others): (Vec<_>, Vec<_>) =
             messages.into_iter().partition(|held| held.vote().is_some());
         let newest = &votes[votes.len().saturating_sub(REPEATED_VOTES_MAX)..];
-        self.send(others.iter().chain(newest), |to, _| *to == address);
+        self.send(peers, others.iter().chain(newest), |peer| {
+            peer.address == address
+        });
     }
 }

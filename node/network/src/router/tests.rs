@@ -1,9 +1,10 @@
-//! Connects routers as their links say, and checks who gets which message, and how often.
+//! Connects network cores as their links say, and checks who gets which message, and how often.
 
 use super::{
-    repair::{REPEAT_PAUSE, STUCK_AFTER, STUCK_PAUSE_MAX},
+    repair::{STUCK_AFTER, STUCK_PAUSE_MAX},
     *,
 };
+use crate::{NetworkCore, NetworkEffect, NetworkInput, PeerLink, Transmission, peers::tests::link};
 use ledger::{
     certificate::{BlockProposal, CommitSignature, Vote, VoteKind},
     codec,
@@ -13,7 +14,11 @@ use ledger::{
     units::Round,
     validators::VALIDATORS_MAX,
 };
-use replica::message::{CompactBlock, SignedProposal};
+use replica::{
+    NetworkCommand,
+    message::{CompactBlock, SignedProposal},
+};
+use std::collections::VecDeque;
 
 const BLOCK: BlockHash = BlockHash([9; 32]);
 
@@ -21,7 +26,7 @@ fn public(node: u8) -> PublicKey {
     key(node).public_key()
 }
 
-/// Nodes 1 to 4 are the validators. Routers do not verify, so signatures are left blank.
+/// Nodes 1 to 4 are the validators. Cores do not verify, so signatures are left blank.
 fn sets() -> ValidatorSets {
     let set = validator_set(&keys(1, 4));
     ValidatorSets {
@@ -79,11 +84,14 @@ fn certificate() -> Certificate {
 
 #[derive(Default)]
 struct Routers {
-    routers: BTreeMap<u8, Router>,
+    cores: BTreeMap<u8, NetworkCore>,
     links: BTreeMap<u8, Vec<PeerLink>>,
+    effects: VecDeque<(u8, NetworkEffect)>,
     /// Each copy that has arrived at a node.
     arrived: Vec<(u8, Message)>,
-    gossiped: Vec<(u8, Message)>,
+    /// Each message that a node has published, and to how many peers.
+    gossiped: Vec<(u8, Message, usize)>,
+    greetings: usize,
     now: Duration,
 }
 
@@ -99,38 +107,59 @@ impl Routers {
     }
 
     fn connect(&mut self, a: u8, b: u8) {
-        let stream = Some(self.links.values().map(Vec::len).sum::<usize>() as u64);
-        self.add_link(a, b, stream);
-        self.add_link(b, a, stream);
-        self.settle();
+        self.connect_with(a, b, crate::RELAYING_VERSION);
     }
 
-    fn add_link(&mut self, node: u8, peer: u8, stream: Option<u64>) {
+    fn connect_with(&mut self, a: u8, b: u8, protocol: u32) {
+        self.add_link(a, b, protocol);
+        self.add_link(b, a, protocol);
+        self.finish_greetings();
+    }
+
+    fn finish_greetings(&mut self) {
+        self.settle();
+        while self
+            .cores
+            .values()
+            .any(|core| core.router.has_due_greetings)
+        {
+            self.wait(GREETING_PAUSE);
+        }
+    }
+
+    fn add_link(&mut self, node: u8, peer: u8, protocol: u32) {
+        if !self.cores.contains_key(&node) {
+            self.cores
+                .insert(node, NetworkCore::new(key(node), ChainId([1; 32])));
+            let begin = NetworkInput::Begin {
+                height: Height(0),
+                sets: sets(),
+                incarnation: 1,
+            };
+            self.step(node, begin);
+        }
+        let number = self.links.values().map(Vec::len).sum::<usize>() as u64;
         let links = self.links.entry(node).or_default();
         links.push(PeerLink {
-            key: public(peer),
-            is_configured: false,
-            stream,
-            needs: None,
-            protocol: Some(crate::HEARTBEAT_VERSION),
-            receives_gossip: true,
+            stream: (protocol >= 6).then_some(number),
+            protocol: Some(protocol),
+            ..link(peer)
         });
-        let router = self
-            .routers
-            .entry(node)
-            .or_insert_with(|| Router::new(&public(node)));
-        router.set_wants_blocks(true);
-        router.begin(Height(0), &sets());
-        router.set_links(links.clone(), self.now);
+        self.step(node, NetworkInput::Peers(self.links[&node].clone()));
     }
 
-    fn act(&mut self, node: u8, act: impl FnOnce(&mut Router, Duration)) {
-        act(self.routers.get_mut(&node).unwrap(), self.now);
-        self.settle();
+    fn step(&mut self, node: u8, input: NetworkInput) {
+        let effects = self.cores.get_mut(&node).unwrap().step(input, self.now);
+        self.effects
+            .extend(effects.into_iter().map(|effect| (node, effect)));
     }
 
     fn broadcast(&mut self, node: u8, message: &Message) {
-        self.act(node, |router, now| router.broadcast(message.clone(), now));
+        self.step(
+            node,
+            NetworkInput::Command(NetworkCommand::Broadcast(message.clone())),
+        );
+        self.settle();
     }
 
     /// A message that its signer sends to one node only.
@@ -140,72 +169,71 @@ impl Routers {
     }
 
     fn commit(&mut self, node: u8) {
-        self.act(node, |router, now| {
-            router.commit(&certificate(), &sets(), now);
-        });
+        self.step(node, NetworkInput::Committed(certificate(), sets()));
+        self.settle();
     }
 
     fn wait(&mut self, time: Duration) {
         self.now += time;
-        self.routers
-            .values_mut()
-            .for_each(|router| router.tick(self.now));
+        for node in Vec::from_iter(self.cores.keys().copied()) {
+            self.step(node, NetworkInput::Tick);
+        }
         self.settle();
     }
 
     fn settle(&mut self) {
         let number = |key: &PublicKey| (1..).find(|node| public(*node) == *key).unwrap();
-        loop {
-            let routes = self.routers.iter_mut().flat_map(|(node, router)| {
-                router.take_routes().into_iter().map(|route| (*node, route))
-            });
-            let routes: Vec<_> = routes.collect();
-            if routes.is_empty() {
-                return;
-            }
-            for (from, route) in routes {
-                match route {
-                    Route::Direct(peers, packets) => {
-                        for (to, packet) in peers
+        while let Some((from, effect)) = self.effects.pop_front() {
+            match effect {
+                NetworkEffect::Route(Route::Direct(peers, packets)) => {
+                    for to in peers.iter().map(number) {
+                        packets
                             .iter()
-                            .flat_map(|to| packets.iter().map(move |p| (to, p)))
-                        {
-                            self.deliver(from, number(to), packet);
-                        }
+                            .for_each(|packet| self.deliver(from, to, packet));
                     }
-                    Route::Gossip { packet, .. } => {
-                        if let Packet::Message(message) = &*packet {
-                            self.gossiped.push((from, message.clone()));
-                        }
-                    }
-                    Route::Greeting(to, needs) => self.ask(from, number(&to), &needs),
                 }
+                NetworkEffect::Route(Route::Greeting(to, needs)) => {
+                    self.ask(from, number(&to), &needs)
+                }
+                NetworkEffect::Transmit(to, Transmission::Packet(packet)) => {
+                    self.deliver(from, number(&to), &packet);
+                }
+                NetworkEffect::Transmit(to, Transmission::Probe(probe)) => {
+                    self.step(from, NetworkInput::Acknowledged { from: to, probe });
+                }
+                NetworkEffect::PublishMessage(to, message) => {
+                    self.gossiped.push((from, *message, to.len()))
+                }
+                _ => {}
             }
         }
     }
 
     fn ask(&mut self, from: u8, to: u8, needs: &Needs) {
+        self.greetings += 1;
         let links = self.links.get_mut(&to).unwrap();
         let link = links.iter_mut().find(|link| link.key == public(from));
-        link.unwrap().needs = Some(Needs::decode(&codec::encode(needs)).unwrap().into());
-        self.routers
-            .get_mut(&to)
-            .unwrap()
-            .set_links(links.clone(), self.now);
+        link.unwrap().needs = Some(Needs::decode(&needs.encode()).unwrap().into());
+        self.step(to, NetworkInput::Peers(self.links[&to].clone()));
     }
 
     fn deliver(&mut self, from: u8, to: u8, packet: &Packet) {
-        let router = self.routers.get_mut(&to).unwrap();
-        match Packet::decode(&codec::encode(packet)).unwrap() {
-            Packet::Message(message) => {
-                // A node's filter passes the first copy.
-                if !self.arrived.contains(&(to, message.clone())) {
-                    router.receive(&public(from), message.clone(), false, self.now);
-                }
-                self.arrived.push((to, message));
+        let packet = Packet::decode(&codec::encode(packet)).unwrap();
+        if let Packet::Message(message) = &packet {
+            // A node's filter passes the first copy.
+            let is_copy = self.arrived.contains(&(to, message.clone()));
+            self.arrived.push((to, message.clone()));
+            if is_copy {
+                return;
             }
-            stuck => router.help(&public(from), &stuck, self.now),
         }
+        self.step(
+            to,
+            NetworkInput::Packet {
+                from: public(from),
+                packet,
+            },
+        );
     }
 
     fn receivers(&self, message: &Message) -> Vec<u8> {
@@ -250,7 +278,7 @@ fn a_validator_that_is_down_causes_no_relays() {
     let mut routers = Routers::new(&[(1, 2), (1, 3), (2, 3)]);
     routers.broadcast(1, &vote(1, None));
     assert_eq!(routers.receivers(&vote(1, None)), [2, 3]);
-    assert_eq!(routers.routers[&2].peers_without(&key(1).address()), []);
+    assert_eq!(routers.cores[&2].attestation_receivers(&public(1)), []);
 }
 
 #[test]
@@ -261,7 +289,7 @@ fn votes_cross_missing_links_also_through_nodes_without_a_vote() {
     assert_eq!(routers.receivers(&vote(1, None)), [2, 3, 4, 5, 6]);
     assert_eq!(routers.receivers(&vote(4, None)), [1, 2, 3, 5, 6]);
     for (relay, next) in [(2, 3), (3, 5), (5, 6), (6, 4)] {
-        let receivers = routers.routers[&relay].peers_without(&key(1).address());
+        let receivers = routers.cores[&relay].attestation_receivers(&public(1));
         assert!(
             receivers
                 .iter()
@@ -280,13 +308,13 @@ fn a_new_link_gets_what_was_sent_before() {
 }
 
 #[test]
-fn a_node_without_a_vote_gets_each_block_from_two_validators() {
+fn among_earlier_releases_a_follower_gets_each_block_as_messages() {
     let mut routers = Routers::all_validators();
-    (1..=4).for_each(|validator| routers.connect(validator, 5));
-    routers.connect(5, 6);
+    (1..=4).for_each(|validator| routers.connect_with(validator, 5, 8));
+    routers.connect_with(5, 6, 8);
     routers.broadcast(1, &proposal());
     (1..=5).for_each(|node| routers.commit(node));
-    assert_eq!(routers.receivers(&proposal()), [2, 3, 4, 5, 5, 6]);
+    assert_eq!(routers.receivers(&proposal()), [2, 3, 4, 5, 6]);
     let Some((6, Message::RoundEnded(votes))) = routers.arrived.last() else {
         panic!("the certificate did not arrive");
     };
@@ -312,16 +340,21 @@ fn a_stuck_validator_gets_the_votes_and_the_block_that_it_was_denied() {
 
 #[test]
 fn a_stuck_validator_gets_a_block_that_it_has_when_it_is_proposed_again() {
-    let mut routers = Routers::all_validators();
-    let mut again = proposal();
-    if let Message::Proposal(SignedProposal { proposal, .. }, _) = &mut again {
-        (proposal.round, proposal.proof_of_lock) = (Round(4), Some(Round(0)));
+    for protocol in [9, 10] {
+        let mut routers = Routers::default();
+        for (a, b) in [(1, 2), (1, 3), (1, 4), (2, 3), (2, 4), (3, 4)] {
+            routers.connect_with(a, b, protocol);
+        }
+        let mut again = proposal();
+        if let Message::Proposal(SignedProposal { proposal, .. }, _) = &mut again {
+            (proposal.round, proposal.proof_of_lock) = (Round(4), Some(Round(0)));
+        }
+        routers.broadcast(1, &proposal());
+        routers.whisper(1, 2, &again);
+        (0..3).for_each(|_| routers.wait(STUCK_PAUSE_MAX));
+        assert!(routers.receivers(&again).contains(&3));
+        assert_eq!(routers.receivers(&proposal()), [2, 3, 4]);
     }
-    routers.broadcast(1, &proposal());
-    routers.whisper(1, 2, &again);
-    (0..3).for_each(|_| routers.wait(STUCK_PAUSE_MAX));
-    assert!(routers.receivers(&again).contains(&3));
-    assert_eq!(routers.receivers(&proposal()), [2, 3, 4]);
 }
 
 #[test]
@@ -346,14 +379,12 @@ fn a_second_vote_becomes_known_although_it_delays_nothing() {
 #[test]
 fn only_the_node_beside_an_older_peer_gossips() {
     let mut routers = Routers::new(&[(1, 5), (2, 5)]);
-    routers.add_link(5, 3, None);
-    routers.settle();
+    routers.add_link(5, 3, 4);
+    routers.finish_greetings();
     routers.broadcast(1, &vote(1, None));
-    assert_eq!(routers.gossiped, [(5, vote(1, None))]);
-    routers.act(5, |router, now| {
-        router.receive(&public(3), vote(3, None), true, now)
-    });
-    assert_eq!(routers.receivers(&vote(3, None)), [1, 2]);
+    assert_eq!(routers.gossiped, [(5, vote(1, None), 1)]);
+    routers.whisper(3, 5, &vote(3, None));
+    assert_eq!(routers.receivers(&vote(3, None)), [1, 2, 5]);
     assert_eq!(routers.gossiped.len(), 1);
 }
 
@@ -366,6 +397,7 @@ fn strangers_get_votes_only_while_they_are_few_and_not_again_at_once() {
     };
     (10..18).for_each(|stranger| routers.connect(1, stranger));
     (10..18).for_each(|stranger| routers.ask(stranger, 1, &greedy));
+    routers.finish_greetings();
     routers.broadcast(1, &vote(1, None));
     let copies = |routers: &Routers, node| {
         let receivers = routers.receivers(&vote(1, None));
@@ -395,56 +427,34 @@ fn strangers_get_votes_only_while_they_are_few_and_not_again_at_once() {
 }
 
 #[test]
-fn no_vote_is_lost_when_the_last_older_peer_leaves() {
+fn an_older_peer_gets_what_was_sent_before_it_was_listed() {
     let mut routers = Routers::new(&[(1, 2)]);
-    routers.add_link(1, 3, None);
-    routers.settle();
-    let links = routers.links[&1][..1].to_vec();
-    let router = routers.routers.get_mut(&1).unwrap();
-    router.set_links(links, routers.now);
-    router.broadcast(vote(1, None), routers.now);
-    let is_vote = |route: &Route| matches!(route, Route::Direct(to, _) if *to == [public(2)]);
-    assert!(router.take_routes().iter().any(is_vote));
+    routers.broadcast(1, &vote(1, None));
+    routers.add_link(1, 3, 4);
+    routers.finish_greetings();
+    assert_eq!(routers.gossiped, [(1, vote(1, None), 1)]);
 }
 
 #[test]
-fn a_peer_gets_a_block_once_however_often_it_asks() {
-    let mut routers = Routers::new(&[(1, 2), (1, 5)]);
-    routers.broadcast(1, &proposal());
-    routers.commit(1);
-    let before = routers.receivers(&proposal());
-    for blocks in [false, true, false, true] {
-        let needs = Needs {
-            blocks,
-            ..Needs::default()
-        };
-        routers.ask(5, 1, &needs);
-        routers.wait(REPEAT_PAUSE);
+fn a_validator_that_is_still_dialling_recruits_no_relays() {
+    let mut routers = Routers::default();
+    for (a, b) in [(1, 2), (1, 3), (1, 4), (2, 3), (2, 4), (3, 4)] {
+        routers.add_link(a, b, crate::RELAYING_VERSION);
+        routers.add_link(b, a, crate::RELAYING_VERSION);
+        routers.wait(GREETING_PAUSE);
     }
-    assert!(before.contains(&5));
-    assert_eq!(routers.receivers(&proposal()), before);
-}
-
-#[test]
-fn gossip_of_a_peer_that_is_not_listed_yet_is_forwarded() {
-    let routers = Routers::all_validators();
-    let router = &routers.routers[&1];
-    assert!(!router.forwards_gossip_of(&public(2)));
-    assert!(router.forwards_gossip_of(&public(9)));
+    routers.finish_greetings();
+    assert_eq!(routers.greetings, 4 * 3);
 }
 
 #[test]
 fn a_crowd_of_older_peers_changes_nothing_for_the_validators() {
     let mut routers = Routers::all_validators();
-    (10..40).for_each(|stranger| routers.add_link(1, stranger, None));
+    (10..40).for_each(|stranger| routers.add_link(1, stranger, 4));
     routers.wait(STUCK_PAUSE_MAX);
     routers.broadcast(1, &proposal());
     assert_eq!(routers.receivers(&proposal()), [2, 3, 4]);
-    assert_eq!(routers.routers[&1].gossip_peers.len(), 2);
-
-    routers.act(1, |router, _| router.set_saturated(true));
-    routers.wait(STUCK_PAUSE_MAX);
-    assert_eq!(routers.routers[&1].gossip_peers, []);
+    assert_eq!(routers.gossiped, [(1, proposal(), 2)]);
 }
 
 #[test]
@@ -464,7 +474,7 @@ fn a_stuck_validator_asks_ever_less_often_and_only_rarely_for_votes_that_it_hold
     routers.broadcast(1, &vote(1, None));
     let (mut pauses, mut copies) = (Vec::new(), Vec::new());
     for _ in 0..5 {
-        let pause = routers.routers[&2].stuck.due.unwrap() - routers.now;
+        let pause = routers.cores[&2].router.stuck.due.unwrap() - routers.now;
         pauses.push(pause.as_millis());
         routers.wait(pause);
         copies.push(routers.receivers(&vote(1, None)).len());
@@ -481,7 +491,7 @@ fn two_validators_that_claim_a_link_do_not_keep_sentries_from_asking_each_other(
     for faulty in [2, 3] {
         routers.ask(faulty, 5, &Needs::default());
     }
-    routers.settle();
+    routers.finish_greetings();
     routers.broadcast(4, &vote(4, None));
     assert!(routers.receivers(&vote(4, None)).contains(&1));
 }

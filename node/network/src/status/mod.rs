@@ -3,8 +3,7 @@
 //! A full status contains a certificate, so its cost grows with the number of validators. Each peer
 //! is asked once when it connects. After that, a node that keeps up with the chain relies on the
 //! small [`Heartbeat`]s, and asks only a peer that claims to be ahead or to have new evidence. A
-//! node that is behind or stalled asks a few peers each second, in turn. Peers of earlier releases
-//! send no heartbeats, and are polled.
+//! node that is behind or stalled asks a few peers each second, in turn.
 //!
 //! # Trust
 //! A heartbeat proves nothing, and a false one causes at most one request. Validators have a share
@@ -15,20 +14,17 @@ mod tests;
 
 use crate::{
     packet::{Heartbeat, Packet},
-    router::{PeerLink, Route},
+    peers::{Peer, Peers},
+    router::Route,
 };
 use ledger::{keys::PublicKey, units::Height, validators::ValidatorSet};
 use replica::PeerHead;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
 /// The length of a tick.
 pub const STATUS_EVERY: Duration = Duration::from_secs(1);
 /// The ticks between two heartbeats. A report of absences is valid for four seconds.
-const HEARTBEAT_TICKS: u64 = 5;
+pub const HEARTBEAT_TICKS: u64 = 5;
 const REPORT_TICKS: u64 = 2;
 /// With many peers the pause grows, so that about this many validators and as many other peers get
 /// a heartbeat in each tick.
@@ -61,23 +57,6 @@ pub struct OwnStatus {
 }
 
 #[derive(Debug, Default)]
-struct StatusPeer {
-    stream: Option<u64>,
-    has_heartbeats: bool,
-    /// `None` until the peer has answered on this connection.
-    head: Option<PeerHead>,
-    asked_at: u64,
-    told_at: Option<u64>,
-    wants_absence: bool,
-    /// The height in its last heartbeat, until it is asked.
-    claimed: Height,
-    earliest_block: Height,
-    /// The fingerprint of its evidence in its last heartbeat, and when it last answered.
-    evidence: u64,
-    answered_evidence: u64,
-}
-
-#[derive(Debug, Default)]
 pub struct StatusesDue {
     pub heartbeats: Vec<Route>,
     pub requests: Vec<PublicKey>,
@@ -85,115 +64,91 @@ pub struct StatusesDue {
 
 #[derive(Debug, Default)]
 pub struct StatusExchange {
-    peers: BTreeMap<PublicKey, StatusPeer>,
-    tick: u64,
+    pub tick: u64,
     own: Heartbeat,
     advanced_at: u64,
 }
 
+pub fn record_head(peer: &mut Peer, head: PeerHead) {
+    peer.status.head = Some(head);
+    peer.status.answered_evidence = peer.status.evidence;
+}
+
+pub fn record_heartbeat(peer: &mut Peer, heartbeat: &Heartbeat) {
+    let status = &mut peer.status;
+    if heartbeat.wants_absence && !status.wants_absence {
+        status.told_at = None;
+    }
+    status.wants_absence = heartbeat.wants_absence;
+    status.claimed = heartbeat.height;
+    status.earliest_block = heartbeat.earliest_block;
+    status.evidence = heartbeat.evidence;
+}
+
+impl OwnStatus {
+    /// The table of peers knows the validators only once the replica runs.
+    pub(crate) fn is_validator(&self, peer: &Peer) -> bool {
+        self.validators.get(&peer.address).is_some()
+    }
+}
+
 impl StatusExchange {
-    /// Returns the peers that have just connected.
-    pub fn set_peers(&mut self, links: &[PeerLink]) -> Vec<PublicKey> {
-        let mut before = std::mem::take(&mut self.peers);
-        let mut new = Vec::new();
-        for link in links {
-            let is_same =
-                |known: &StatusPeer| known.stream.is_none() || known.stream == link.stream;
-            let mut peer = before.remove(&link.key).filter(is_same).unwrap_or_else(|| {
-                new.push(link.key);
-                StatusPeer {
-                    asked_at: self.tick,
-                    ..StatusPeer::default()
-                }
-            });
-            peer.stream = link.stream;
-            peer.has_heartbeats = link.has_heartbeats();
-            self.peers.insert(link.key, peer);
+    /// The peers that have just connected.
+    pub fn first_requests(&self, peers: &mut Peers) -> Vec<PublicKey> {
+        let mut requests = Vec::new();
+        for peer in peers
+            .all_mut()
+            .filter(|peer| peer.status.asked_at.is_none())
+        {
+            peer.status.asked_at = Some(self.tick);
+            requests.push(peer.link.key);
         }
-        new
+        requests
     }
 
-    pub fn forget(&mut self, peer: &PublicKey) {
-        if let Some(peer) = self.peers.get_mut(peer) {
-            peer.head = None;
-        }
+    pub const fn is_stalled(&self) -> bool {
+        self.tick >= self.advanced_at + STALLED_TICKS
     }
 
-    pub fn record_head(&mut self, head: PeerHead) {
-        if let Some(peer) = self.peers.get_mut(&head.peer) {
-            peer.head = Some(head);
-            peer.answered_evidence = peer.evidence;
-        }
-    }
-
-    pub fn heads(&self) -> impl Iterator<Item = PeerHead> {
-        self.peers.values().filter_map(|peer| peer.head)
-    }
-
-    /// Whether the peer's last heartbeat says that its blocks begin after this one.
-    pub fn has_pruned(&self, peer: &PublicKey, height: Height) -> bool {
-        self.peers
-            .get(peer)
-            .is_some_and(|known| height < known.earliest_block)
-    }
-
-    pub fn receive(&mut self, from: &PublicKey, heartbeat: &Heartbeat) {
-        if let Some(peer) = self.peers.get_mut(from) {
-            if heartbeat.wants_absence && !peer.wants_absence {
-                peer.told_at = None;
-            }
-            peer.wants_absence = heartbeat.wants_absence;
-            peer.claimed = heartbeat.height;
-            peer.earliest_block = heartbeat.earliest_block;
-            peer.evidence = heartbeat.evidence;
-        }
-    }
-
-    pub fn tick(&mut self, own: &OwnStatus, is_validator: bool) -> StatusesDue {
-        let validators = BTreeSet::from_iter(own.validators.iter().map(|one| one.public_key));
+    pub fn tick(&mut self, peers: &mut Peers, own: &OwnStatus) -> StatusesDue {
         self.tick += 1;
         let before = std::mem::replace(&mut self.own, own.heartbeat.clone());
         if self.own.height != before.height {
             self.advanced_at = self.tick;
         }
-        let followers = self.peers.keys().filter(|key| !validators.contains(key));
-        let spares_validators =
-            !is_validator && !own.is_starting && followers.count() >= REQUESTS_MAX;
         StatusesDue {
-            heartbeats: self.heartbeats(&before, &validators),
-            requests: self.requests(own, &validators, spares_validators),
+            heartbeats: self.heartbeats(peers, own, &before),
+            requests: self.requests(peers, own),
         }
     }
 
-    fn heartbeats(&mut self, before: &Heartbeat, validators: &BTreeSet<PublicKey>) -> Vec<Route> {
+    fn heartbeats(&self, peers: &mut Peers, status: &OwnStatus, before: &Heartbeat) -> Vec<Route> {
         let own = &self.own;
         let has_news =
             own.evidence != before.evidence || own.wants_absence && !before.wants_absence;
-        let others = self
-            .peers
-            .keys()
-            .filter(|key| !validators.contains(key))
+        let followers = peers
+            .all()
+            .filter(|peer| !status.is_validator(peer))
             .count();
         let mut with_report = Vec::new();
         let mut without_report = Vec::new();
-        for (key, peer) in self.peers.iter_mut().filter(|(_, one)| one.has_heartbeats) {
+        for peer in peers.all_mut() {
+            let group = if status.is_validator(peer) {
+                status.validators.len()
+            } else {
+                followers
+            };
+            let (key, peer) = (peer.link.key, &mut peer.status);
             let (ticks, receivers) = if peer.wants_absence && own.absence.is_some() {
                 (REPORT_TICKS, &mut with_report)
             } else {
-                let group = if validators.contains(key) {
-                    validators.len()
-                } else {
-                    others
-                };
-                (
-                    HEARTBEAT_TICKS.max((group / HEARTBEATS_PER_TICK) as u64),
-                    &mut without_report,
-                )
+                let ticks = HEARTBEAT_TICKS.max((group / HEARTBEATS_PER_TICK) as u64);
+                (ticks, &mut without_report)
             };
             let has_news = has_news || peer.wants_absence && own.absence != before.absence;
             if has_news || peer.told_at.is_none_or(|at| self.tick >= at + ticks) {
                 peer.told_at = Some(self.tick);
-                receivers.push(*key);
+                receivers.push(key);
             }
         }
         let short = Heartbeat {
@@ -226,37 +181,38 @@ impl StatusExchange {
         }
     }
 
-    fn requests(
-        &mut self,
-        own: &OwnStatus,
-        validators: &BTreeSet<PublicKey>,
-        spares_validators: bool,
-    ) -> Vec<PublicKey> {
-        let requests_max = (SIGNATURES_MAX / validators.len()).clamp(1, REQUESTS_MAX);
+    fn requests(&self, peers: &mut Peers, own: &OwnStatus) -> Vec<PublicKey> {
+        let requests_max = (SIGNATURES_MAX / own.validators.len()).clamp(1, REQUESTS_MAX);
         let polled_count = self.polled_count(own);
-        let is_stalled = self.tick >= self.advanced_at + STALLED_TICKS;
-        let expected_max = self.own.height.after(if is_stalled { 0 } else { LEAD_MAX });
-        let mut peers = Vec::from_iter(&mut self.peers);
-        peers.sort_by_key(|(_, peer)| peer.asked_at);
+        let expected_max = self
+            .own
+            .height
+            .after(if self.is_stalled() { 0 } else { LEAD_MAX });
+        let followers = peers.all().filter(|peer| !own.is_validator(peer)).count();
+        let spares_validators = own.validators.get(&peers.own).is_none()
+            && !own.is_starting
+            && followers >= REQUESTS_MAX;
+        let mut peers = Vec::from_iter(peers.all_mut());
+        peers.sort_by_key(|peer| (peer.is_silent(), peer.status.asked_at));
         let mut requests = Vec::new();
         let mut counts = [0; 2];
-        for (key, peer) in peers {
-            let is_validator = validators.contains(key);
+        for peer in peers {
+            let is_validator = own.is_validator(peer);
             let count = &mut counts[usize::from(is_validator)];
+            let (key, peer) = (peer.link.key, &mut peer.status);
             let has_news = peer.head.is_none()
                 || peer.claimed > expected_max
                 || peer.evidence != peer.answered_evidence && peer.evidence != self.own.evidence;
-            let is_polled = !peer.has_heartbeats && self.tick >= peer.asked_at + HEARTBEAT_TICKS;
-            let is_spared =
-                spares_validators && is_validator && self.tick < peer.asked_at + SPARED_TICKS;
+            let was_just_asked = peer
+                .asked_at
+                .is_some_and(|at| self.tick < at + SPARED_TICKS);
+            let is_spared = spares_validators && is_validator && was_just_asked;
             let has_turn = *count < polled_count && !is_spared;
-            let is_due = *count < requests_max && (has_news || is_polled || has_turn);
-            let owes_report = !peer.has_heartbeats && self.own.wants_absence && is_validator;
-            if is_due || owes_report {
+            if *count < requests_max && (has_news || has_turn) {
                 *count += 1;
-                peer.asked_at = self.tick;
+                peer.asked_at = Some(self.tick);
                 peer.claimed = Height::GENESIS;
-                requests.push(*key);
+                requests.push(key);
             }
         }
         requests

@@ -8,7 +8,7 @@ use crate::runtime::{
     },
     services::{driver::NetworkDriver, identity::Identity, replica_handle::ReplicaHandle},
 };
-use p2p::{Gossip, Network, Verdict};
+use p2p::{Delivery, Network, Verdict};
 use std::sync::Arc;
 
 pub struct GossipContext<'a> {
@@ -23,7 +23,7 @@ pub struct GossipContext<'a> {
 
 impl GossipContext<'_> {
     /// Counts a message that goes no further, and tells the network whether its peer is at fault.
-    pub fn drop_gossip(&self, gossip: &Gossip, reason: DropReason) {
+    pub fn drop_gossip(&self, gossip: &Delivery, reason: DropReason) {
         self.instruments.count_dropped(reason);
         self.network
             .verdict(gossip.id, gossip.from, verdict_of(reason));

@@ -135,12 +135,12 @@ fn handle(
                 services.diagnostics.set_met_other_chain();
             }
         }
-        Event::Gossip(gossip) if !services.listens_to(gossip.from) => {
+        Event::Delivered(gossip) if !services.listens_to(gossip.from) => {
             services
                 .gossip_context()
                 .drop_gossip(&gossip, DropReason::OtherBranch);
         }
-        Event::Gossip(gossip) => gossip_threads.enqueue(&services.gossip_context(), gossip),
+        Event::Delivered(gossip) => gossip_threads.enqueue(&services.gossip_context(), gossip),
         // The abandoned blocks have valid certificates, so a new node would take them for the chain's.
         Event::Request { .. } if services.diagnostics.went_back().is_some() => {}
         Event::Request {

@@ -10,7 +10,7 @@ use std::{
     sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::{Semaphore, SemaphorePermit};
 
 /// Requests of each class that are answered at the same time.
 const AT_ONCE_MAX: usize = 32;
@@ -41,11 +41,17 @@ impl<P: Copy + Eq + Hash> Class<P> {
 
 /// The permission to answer one request. Only [`RequestLimiter::wait`] creates it.
 pub struct RequestPermit {
-    /// Dropping it makes room for the next request.
-    _slot: OwnedSemaphorePermit,
-    /// Whether the peer has just fetched a snapshot. It gets the blocks after it at full speed, or
-    /// it might never catch up with a loaded chain.
+    slots: Arc<Semaphore>,
+    /// Whether the peer has just fetched a snapshot. It gets the blocks after it even while the
+    /// links are saturated.
     pub is_for_joining: bool,
+}
+
+impl RequestPermit {
+    /// Hold it while the answer takes work, but not while it waits for the uplink.
+    pub async fn slot(&self) -> Option<SemaphorePermit<'_>> {
+        self.slots.acquire().await.ok()
+    }
 }
 
 /// Gives each request its turn.
@@ -100,7 +106,7 @@ impl RequestLimiter {
             false => self.others.wait(network.address_of(peer), cost).await,
         };
         Some(RequestPermit {
-            _slot: permit?,
+            slots: permit?,
             is_for_joining: self.is_joining(peer, request),
         })
     }
@@ -117,7 +123,7 @@ impl RequestLimiter {
 }
 
 impl<P: Copy + Eq + Hash> Class<P> {
-    async fn wait(&self, payer: P, cost: Duration) -> Option<OwnedSemaphorePermit> {
+    async fn wait(&self, payer: P, cost: Duration) -> Option<Arc<Semaphore>> {
         let deadline = Instant::now() + WAIT_MAX;
         loop {
             let now = Instant::now();
@@ -131,7 +137,7 @@ impl<P: Copy + Eq + Hash> Class<P> {
                 Err(_) => return None,
             }
         }
-        Arc::clone(&self.permits).acquire_owned().await.ok()
+        Some(Arc::clone(&self.permits))
     }
 }
 

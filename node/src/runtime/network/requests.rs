@@ -26,32 +26,21 @@ use std::{collections::BTreeMap, sync::Arc, time::Instant};
 /// An answer gets no further block once it has this many bytes.
 const BLOCKS_BYTES_MAX: usize = 4 << 20;
 
-/// Answers a request. The permit is held until the answer is sent.
+/// Answers a request. Returning early refuses it.
 pub async fn answer(
     services: &Arc<Services>,
     peer: Peer,
     request: Request,
     reply: Reply,
     permit: RequestPermit,
-) {
+) -> Option<()> {
     let key = services.network.key_of(peer);
-    let is_limited = !permit.is_for_joining
-        && matches!(request, Request::Blocks { .. } | Request::Bodies { .. });
-    let mut bytes_wanted = reply.bytes_wanted().unwrap_or(usize::MAX);
-    if is_limited {
-        let left = services
-            .driver
-            .read(|core, now| core.answer_bytes_max(&key, now));
-        if left == 0 {
-            return;
-        }
-        bytes_wanted = bytes_wanted.min(usize::try_from(left).unwrap_or(usize::MAX));
-    }
+    let slot = permit.slot().await?;
     let waiting = match &request {
-        Request::Clock => return reply.send(Response::Clock(clock::now().unix)),
+        Request::Clock => return send(reply, Response::Clock(clock::now().unix)),
         Request::Absence => {
             let report = services.absence.own_report();
-            return reply.send(Response::Absence(report.map(Into::into)));
+            return send(reply, Response::Absence(report.map(Into::into)));
         }
         Request::Proposal {
             height,
@@ -59,7 +48,7 @@ pub async fn answer(
             block,
         } => {
             let found = proposal(services, peer, (*height, *round, *block)).await;
-            return reply.send(Response::Proposal(found));
+            return send(reply, Response::Proposal(found));
         }
         Request::Bodies { ids } => {
             let urgent = services.chain.is_validator(&key);
@@ -67,20 +56,59 @@ pub async fn answer(
         }
         _ => Vec::new(),
     };
-    let services = Arc::clone(services);
-    // The answer is sent on the blocking thread too, since encoding megabytes takes time.
-    let send = move || {
-        let response = read(&services, peer, request, waiting, bytes_wanted)?;
-        if is_limited && let Response::Blocks(parts) | Response::Bodies(parts) = &response {
-            let bytes = parts.iter().map(|part| part.0.len() as u64).sum();
+    drop(slot);
+    let turn = match request {
+        Request::Blocks { .. } | Request::Bodies { .. } => Some(
             services
                 .driver
-                .read(|core, now| core.record_answer(&key, bytes, now));
+                .answer_turn(key, permit.is_for_joining)
+                .await?,
+        ),
+        Request::Chunk { .. } | Request::File { .. } => {
+            Some(services.driver.answer_turn(key, true).await?)
         }
-        reply.send(response);
-        Some(())
+        _ => None,
     };
-    let _ = tasks::spawn_blocking(send).await;
+    let allowed = turn
+        .as_ref()
+        .and_then(|turn| turn.bytes_max.try_into().ok());
+    let bytes_wanted = reply.bytes_wanted().into_iter().chain(allowed).min();
+    let (services, ended) = (Arc::clone(services), reply.ended());
+    // The answer is sent on the blocking thread too, since encoding megabytes takes time.
+    let read_and_send = move || {
+        let response = read(
+            &services,
+            peer,
+            request,
+            waiting,
+            bytes_wanted.unwrap_or(usize::MAX),
+        )?;
+        let bytes = bulk_bytes(&response);
+        reply.send(response);
+        Some(bytes)
+    };
+    let slot = permit.slot().await?;
+    let bytes = tasks::spawn_blocking(read_and_send).await.ok()??;
+    drop(slot);
+    if let Some(mut turn) = turn {
+        turn.bytes_sent = bytes;
+        ended.await;
+    }
+    Some(())
+}
+
+fn send(reply: Reply, response: Response) -> Option<()> {
+    reply.send(response);
+    Some(())
+}
+
+fn bulk_bytes(response: &Response) -> u64 {
+    let parts = match response {
+        Response::Blocks(parts) | Response::Bodies(parts) => parts,
+        Response::Chunk(part) | Response::File(part) => part.as_slice(),
+        _ => &[],
+    };
+    parts.iter().map(|part| part.0.len() as u64).sum()
 }
 
 /// The answers that may wait for the disk. `waiting` has the requested transactions of the mempool.

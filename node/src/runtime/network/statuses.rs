@@ -15,7 +15,7 @@ use ledger::{
     codec,
     hash::{Domain, hash},
 };
-use node_network::{HEARTBEAT_VERSION, Heartbeat, NetworkInput, OwnStatus};
+use node_network::{Heartbeat, NetworkInput, OwnStatus, RELAYING_VERSION};
 use p2p::{Fault, Network, Payload, Peer, Request, Response};
 use std::{
     collections::{BTreeSet, HashMap},
@@ -114,16 +114,16 @@ pub fn with_doubtful_clocks(services: &Services, mut peers: BTreeSet<Peer>) -> B
 async fn ask(services: Arc<Services>, peer: Peer) {
     ask_head(Arc::clone(&services), peer).await;
     let network = &services.network;
-    let has_heartbeats = services.spaces.is_none() && network.speaks(peer, HEARTBEAT_VERSION);
+    let gets_heartbeats = services.spaces.is_none() && network.speaks(peer, RELAYING_VERSION);
     // A follower asks at once, so that it knows the fault tolerance right after its start.
-    if (!has_heartbeats || !services.chain.is_validator(&services.id.public_key))
+    if (!gets_heartbeats || !services.chain.is_validator(&services.id.public_key))
         && needs_absence(&services, peer)
         && let Ok(Response::Absence(report)) = network.request(peer, Request::Absence).await
     {
         record_absence(&services, peer, report.as_ref().map(|report| &report.0[..]));
     }
     let address = network.key_of(peer).address();
-    if !has_heartbeats || services.diagnostics.clocks.doubtful().contains(&address) {
+    if !gets_heartbeats || services.diagnostics.clocks.doubtful().contains(&address) {
         ask_clock(network, &services.chain, &services.diagnostics, peer).await;
     }
 }

@@ -16,7 +16,7 @@ use crate::{
         threads::clock::now,
     },
 };
-use node_network::NetworkCore;
+use node_network::{NetworkInput, OWN_DELAY_MAX};
 use queue::{RequestQueue, Submission};
 use std::{
     sync::{
@@ -115,7 +115,7 @@ impl ReplicaThread {
 
     /// Tells the replica what the links allow, if that has changed.
     fn update_pace(&mut self) -> Result<(), ConsensusError> {
-        match self.effects.services.driver.read(NetworkCore::take_pace) {
+        match self.effects.services.driver.take_pace() {
             Some(pace) => self.step(Input::Pace(pace)),
             None => Ok(()),
         }
@@ -141,7 +141,7 @@ impl ReplicaThread {
                 let inputs = self.effects.services.driver.step_for_replica([answer]);
                 inputs.into_iter().try_for_each(|input| self.step(input))
             }
-            ReplicaRequest::Gossip {
+            ReplicaRequest::FromPeer {
                 input,
                 report_accepted,
                 permit,
@@ -153,6 +153,9 @@ impl ReplicaThread {
                     let total = self.replica.mempool().accepted_total();
                     let accepted = total.saturating_sub(before);
                     report(usize::try_from(accepted).unwrap_or(usize::MAX));
+                }
+                if permit.arrived_at.elapsed() > OWN_DELAY_MAX {
+                    self.effects.services.driver.step(NetworkInput::Overloaded);
                 }
                 drop(permit);
                 done

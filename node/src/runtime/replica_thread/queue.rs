@@ -35,7 +35,7 @@ pub struct RequestQueue {
 
 fn is_consensus(request: &ReplicaRequest) -> bool {
     match request {
-        ReplicaRequest::Gossip { input, .. } | ReplicaRequest::Input(input) => !matches!(
+        ReplicaRequest::FromPeer { input, .. } | ReplicaRequest::Input(input) => !matches!(
             input,
             Input::GossipedTransactions { .. }
                 | Input::FollowerTransactions { .. }
@@ -52,7 +52,7 @@ fn is_consensus(request: &ReplicaRequest) -> bool {
 }
 
 fn is_proposal(request: &ReplicaRequest) -> bool {
-    let ReplicaRequest::Gossip { input, .. } = request else {
+    let ReplicaRequest::FromPeer { input, .. } = request else {
         return false;
     };
     matches!(

@@ -30,13 +30,13 @@ pub enum ReplicaRequest {
     /// The answer to a request. The network core gets it on this thread, so that the replica never
     /// asks for data that waits in its own queue.
     Fetched(node_network::NetworkInput),
-    /// A gossiped consensus message, or gossiped transactions whose signatures were verified.
-    Gossip {
+    /// A peer's consensus message, or its transactions, whose signatures were verified.
+    FromPeer {
         input: Input,
         /// Called with the number of transactions that the mempool accepted.
         report_accepted: Option<ReportAccepted>,
         /// The permit from the network. It is kept until the input is processed.
-        permit: p2p::GossipPermit,
+        permit: p2p::DeliveryPermit,
     },
     /// A client's transactions whose signatures were verified.
     Submit {

@@ -13,7 +13,7 @@ use ledger::{
     untrusted::Untrusted,
 };
 use node::replica::{Input, message::Message};
-use p2p::{Channel, Event, Gossip, Peer, Reply, Request, Response, Status, Verdict};
+use p2p::{Channel, Delivery, Event, Peer, Reply, Request, Response, Status, Verdict};
 use std::{sync::Arc, time::Duration};
 use tokio::sync::mpsc::Receiver;
 
@@ -26,7 +26,7 @@ pub async fn serve(validator: Arc<Validator>, mut events: Receiver<Event>) {
     loop {
         tokio::select! {
             event = events.recv() => match event {
-                Some(Event::Gossip(gossip)) => handle_gossip(&validator, gossip),
+                Some(Event::Delivered(gossip)) => handle_gossip(&validator, gossip),
                 Some(Event::Request { request, reply, .. }) => answer(&validator, request, reply),
                 Some(_) => {}
                 None => return,
@@ -40,7 +40,7 @@ pub async fn serve(validator: Arc<Validator>, mut events: Receiver<Event>) {
     }
 }
 
-fn handle_gossip(validator: &Validator, gossip: Gossip) {
+fn handle_gossip(validator: &Validator, gossip: Delivery) {
     let input = match gossip.channel {
         Channel::Consensus => Message::decode(&gossip.data).ok().map(|message| {
             let from = gossip.from.public_key();

@@ -11,6 +11,7 @@ const LOAD: Load = Load {
     transactions: 1_500,
     in_flight: 250,
     extra_bytes: 0,
+    ..Load::TRANSFERS
 };
 
 /// Runs the load over distant links. `failing` validators stop for good after the third block.

@@ -28,6 +28,10 @@ fn thirty_six_followers_cost_no_more() {
     let report = run(World::with_followers(36, 2 * MBIT), Load::TRANSFERS);
     assert!(report.elapsed_ms <= 16_000, "{report:?}");
     assert!(report.lag_ms_max <= 5_000, "{report:?}");
+    // A validator sends 215 bytes without followers, and 285 with eight. A second copy for
+    // followers would make that 355.
+    assert!(report.validator_bytes_per_transaction <= 350, "{report:?}");
+    assert!(report.overhead_percent <= 160, "{report:?}");
 }
 
 #[test]
@@ -38,6 +42,7 @@ fn followers_keep_up_with_an_import_through_one_validator() {
         transactions: 250,
         in_flight: 250,
         extra_bytes: 20_000,
+        ..Load::TRANSFERS
     };
     let report = run(World::with_followers(8, 10 * MBIT), import);
     assert!(report.elapsed_ms <= 22_000, "{report:?}");
@@ -53,7 +58,7 @@ fn transactions_that_enter_at_followers_reach_each_node_once() {
     };
     let report = run(World::with_followers(8, 10 * MBIT), load);
     assert!(report.lag_ms_max <= 5_000, "{report:?}");
-    assert!(report.overhead_percent <= 170, "{report:?}");
+    assert!(report.overhead_percent <= 160, "{report:?}");
 }
 
 #[test]

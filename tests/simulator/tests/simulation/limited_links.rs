@@ -13,6 +13,7 @@ const IMPORT: Load = Load {
     transactions: 250,
     in_flight: 250,
     extra_bytes: 20_000,
+    ..Load::TRANSFERS
 };
 
 fn world(bandwidth: Bandwidth) -> World {
@@ -86,6 +87,7 @@ fn a_slow_validator_does_not_hold_up_the_fast_ones() {
         transactions: 150,
         in_flight: 10,
         extra_bytes: 20_000,
+        ..Load::TRANSFERS
     };
     let world = World {
         delay_us_min: 20_000,
@@ -121,6 +123,7 @@ fn ten_validators_share_their_links() {
         transactions: 100,
         in_flight: 100,
         extra_bytes: 5_000,
+        ..Load::TRANSFERS
     };
     let report = run(world, load);
     assert!(report.elapsed_ms <= 6_000, "{report:?}");

@@ -5,6 +5,7 @@ mod distant_load;
 mod followers;
 mod limited_links;
 mod scale;
+mod silent_peers;
 mod slow_nodes;
 
 use ledger::{
@@ -106,10 +107,11 @@ fn the_swarm_has_every_size_and_combines_its_faults() {
             world.malicious > 0,
             world.programs,
             world.slow_nodes > 0,
+            world.freezes.is_some(),
         ]
     };
-    let faults: Vec<[bool; 14]> = worlds.iter().map(faults).collect();
-    for (a, b) in (0..14).flat_map(|a| (0..a).map(move |b| (a, b))) {
+    let faults: Vec<[bool; 15]> = worlds.iter().map(faults).collect();
+    for (a, b) in (0..15).flat_map(|a| (0..a).map(move |b| (a, b))) {
         let has = |pair| faults.iter().any(|world| (world[a], world[b]) == pair);
         let pairs = [(true, true), (true, false), (false, true)];
         assert!(pairs.into_iter().all(has), "faults {a} and {b}");

@@ -7,6 +7,9 @@ use simulator::World;
 fn overloaded_validators_keep_making_blocks() {
     let report = run(30, 2, 0, 10_000);
     assert!(report.gap_ms_max <= 6_000, "{report:?}");
+    // A validator needs 0.6 s for the votes of one round, which is longer than the first timeout
+    // for a proposal. So several rounds fail before the timeouts have adapted.
+    assert!(report.failed_rounds <= 12, "{report:?}");
 }
 
 #[test]

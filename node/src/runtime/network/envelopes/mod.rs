@@ -30,8 +30,8 @@ use ledger::{
     units::Height,
     untrusted::Untrusted,
 };
-use node_network::{NetworkCore, NetworkInput};
-use p2p::{Gossip, Verdict};
+use node_network::NetworkInput;
+use p2p::{Delivery, Verdict};
 use std::{
     collections::HashSet,
     net::IpAddr,
@@ -179,7 +179,7 @@ fn is_admissible(transaction: &Transaction, state: &State) -> bool {
 
 /// An envelope that its origin has signed, while its transactions are verified.
 struct OpenedEnvelope {
-    gossip: Gossip,
+    gossip: Delivery,
     id: EnvelopeId,
     /// The validator that the envelope's node stands for, or else that node.
     origin: PublicKey,
@@ -194,7 +194,7 @@ struct OpenedEnvelope {
 pub fn check(
     context: &GossipContext<'_>,
     filter: &Arc<EnvelopeFilter>,
-    batch: impl Iterator<Item = Gossip>,
+    batch: impl Iterator<Item = Delivery>,
     turns: Turns,
     is_far_behind: bool,
 ) {
@@ -218,7 +218,7 @@ pub fn check(
 fn open(
     context: &GossipContext<'_>,
     filter: &Arc<EnvelopeFilter>,
-    gossip: Gossip,
+    gossip: Delivery,
 ) -> Option<(OpenedEnvelope, Vec<Untrusted<SignedTransaction>>)> {
     let dropped = |reason| context.drop_gossip(&gossip, reason);
     let envelope = Envelope::decode(&gossip.data);
@@ -229,8 +229,7 @@ fn open(
         return None;
     };
     let claimed = envelope.claim();
-    let is_copy = |core: &mut NetworkCore, _| core.is_copy_of_direct(&claimed.signature);
-    if !gossip.id.is_direct() && context.driver.read(is_copy) {
+    if !gossip.id.is_direct() && context.driver.take_copy_of_direct(&claimed.signature) {
         context
             .network
             .verdict(gossip.id, gossip.from, Verdict::Keep);
@@ -262,9 +261,7 @@ fn open(
     let envelope = envelope.verify_origin(&context.id.chain_id);
     let envelope = envelope.map_err(|_| dropped(DropReason::Forged)).ok()?;
     if gossip.id.is_direct() {
-        context
-            .driver
-            .read(|core, _| core.remember_direct(envelope.signature));
+        context.driver.remember_direct(envelope.signature);
     }
     let filter = Arc::clone(filter);
     let bytes = gossip.data.len();
@@ -298,7 +295,7 @@ fn open(
 /// Drops an envelope that this node has subscribed to. Its sender is not at fault, and has not fallen behind.
 fn skip_requested(
     context: &GossipContext<'_>,
-    gossip: &Gossip,
+    gossip: &Delivery,
     envelope: Untrusted<Envelope>,
     reason: DropReason,
 ) {
@@ -375,7 +372,7 @@ fn pass_on(
             forwarding,
         }
     };
-    let request = ReplicaRequest::Gossip {
+    let request = ReplicaRequest::FromPeer {
         input,
         report_accepted: Some(settle),
         permit: gossip.permit,

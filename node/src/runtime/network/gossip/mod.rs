@@ -25,12 +25,12 @@ use crate::runtime::{
 };
 use consensus::MessageChecker;
 use ledger::envelope::Attestation;
-use p2p::{Channel, Gossip, VERDICT_TIMEOUT, Verdict};
+use p2p::{Channel, Delivery, VERDICT_TIMEOUT, Verdict};
 use std::{
     convert::Infallible,
     io,
     sync::{Arc, mpsc::Receiver},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 /// Consensus messages that wait to be checked. As many as the network lets wait, so that its limits for each peer decide.
@@ -45,13 +45,10 @@ const WAIT_FOR_REPLICA_MAX: Duration = VERDICT_TIMEOUT.saturating_sub(Duration::
 const ENVELOPES_BATCH_BYTES: usize = 400 << 10;
 const CONSENSUS_BATCH_BYTES: usize = 16 << 10;
 
-/// A message, and when it was queued.
-type Queued = (Instant, Gossip);
-
 pub struct GossipThreads {
-    consensus: WorkQueue<Queued>,
-    transactions: WorkQueue<Queued>,
-    attestations: WorkQueue<Queued>,
+    consensus: WorkQueue<Delivery>,
+    transactions: WorkQueue<Delivery>,
+    attestations: WorkQueue<Delivery>,
 }
 
 impl GossipThreads {
@@ -67,15 +64,15 @@ impl GossipThreads {
         let vote_service = weak();
         let attestation_service = weak();
         let mut checker = MessageChecker::new(services.signatures.clone());
-        let check_votes = move |batch: Vec<Queued>, _| {
+        let check_votes = move |batch: Vec<Delivery>, _| {
             let waited = batch
                 .first()
-                .map(|(at, _)| at.elapsed())
+                .map(|gossip| gossip.permit.arrived_at.elapsed())
                 .unwrap_or_default();
             // Returns at once when the other end of the channel was dropped: the replica runs.
             let _ = replica_starts.recv_timeout(WAIT_FOR_REPLICA_MAX.saturating_sub(waited));
             if let Some(services) = vote_service.upgrade() {
-                let batch = batch.into_iter().map(|(_, gossip)| gossip);
+                let batch = batch.into_iter();
                 consensus::check(
                     &services.gossip_context(),
                     &mut checker,
@@ -84,9 +81,9 @@ impl GossipThreads {
                 );
             }
         };
-        let check_attestations = move |batch: Vec<Queued>, _| {
+        let check_attestations = move |batch: Vec<Delivery>, _| {
             if let Some(services) = attestation_service.upgrade() {
-                for (_, gossip) in &batch {
+                for gossip in &batch {
                     check_attestation(&services.gossip_context(), &services.alarms, gossip);
                 }
             }
@@ -95,10 +92,10 @@ impl GossipThreads {
         let check_envelopes = |_| {
             let services = weak();
             let filter = Arc::clone(&filter);
-            move |batch: Vec<Queued>, turns| {
+            move |batch: Vec<Delivery>, turns| {
                 if let Some(services) = services.upgrade() {
                     let count = batch.len();
-                    let batch = batch.into_iter().map(|(_, gossip)| gossip);
+                    let batch = batch.into_iter();
                     let context = services.gossip_context();
                     envelopes::check(&context, &filter, batch, turns, services.is_far_behind());
                     services.replica.envelopes().record_checked(count);
@@ -110,7 +107,7 @@ impl GossipThreads {
         let limits = |waiting_max, batch_max| QueueLimits {
             waiting_max,
             batch_max,
-            weight: |(_, gossip): &Queued| gossip.data.len(),
+            weight: |gossip: &Delivery| gossip.data.len(),
         };
         let consensus = limits(CONSENSUS_WAITING_MAX, CONSENSUS_BATCH_BYTES);
         let transactions = limits(TRANSACTIONS_WAITING_MAX, ENVELOPES_BATCH_BYTES);
@@ -124,18 +121,17 @@ impl GossipThreads {
     }
 
     /// Queues a message to be checked. If there is no room, it is ignored.
-    pub fn enqueue(&self, context: &GossipContext<'_>, gossip: Gossip) {
+    pub fn enqueue(&self, context: &GossipContext<'_>, gossip: Delivery) {
         let channel = gossip.channel;
-        let item = (Instant::now(), gossip);
         let left_out = match channel {
-            Channel::Consensus => self.consensus.enqueue(item),
+            Channel::Consensus => self.consensus.enqueue(gossip),
             Channel::Transactions => {
-                let queued = self.transactions.enqueue(item);
+                let queued = self.transactions.enqueue(gossip);
                 queued.map(|()| context.replica.envelopes().record_queued())
             }
-            Channel::Attestations => self.attestations.enqueue(item),
+            Channel::Attestations => self.attestations.enqueue(gossip),
         };
-        if let Err((_, gossip)) = left_out {
+        if let Err(gossip) = left_out {
             context.drop_gossip(&gossip, DropReason::QueueFull);
         }
     }
@@ -143,7 +139,7 @@ impl GossipThreads {
 
 /// Checks an attested state root. Only validators' attestations count, since anybody can create keys at no cost. Each validator may
 /// attest one root for each height, so that it cannot make others check and forward more.
-fn check_attestation(context: &GossipContext<'_>, alarms: &Alarms, gossip: &Gossip) {
+fn check_attestation(context: &GossipContext<'_>, alarms: &Alarms, gossip: &Delivery) {
     let Ok(attestation) = Attestation::decode(&gossip.data) else {
         return context.drop_gossip(gossip, DropReason::Malformed);
     };

@@ -1,20 +1,14 @@
 //! Translates between the core's peers and the network's streams, and encodes what is sent.
 
 use crate::replica::message::Message;
-use ledger::{
-    codec,
-    hash::{Domain, Hash, hash},
-    keys::PublicKey,
-};
+use ledger::{codec, keys::PublicKey};
 use node_network::{Needs, Packet, PeerLink, Route, Transmission};
-use p2p::{Bulk, Channel, DirectLink, Fault, Link, Network, Peer, PublishError};
+use p2p::{Bulk, Channel, DirectLink, Fault, Link, Network, Peer};
 use std::{
-    collections::{BTreeMap, HashSet, VecDeque},
+    collections::{BTreeMap, VecDeque},
     sync::Arc,
 };
 
-/// Own gossiped messages that are remembered. When there are more, all are forgotten.
-const GOSSIPED_MAX: usize = 4096;
 /// Proposals and decided blocks whose encodings are kept. Each may have 2 MiB.
 const ENCODED_MAX: usize = 4;
 
@@ -48,8 +42,6 @@ pub struct PeerStreams {
     writes: BTreeMap<PublicKey, PendingWrite>,
     /// The encodings of the newest proposals and decided blocks, so that all peers share one copy.
     proposals: VecDeque<(Arc<Packet>, Arc<[u8]>)>,
-    /// A message that is gossiped again needs a new edition, or peers would ignore it as known.
-    gossiped: HashSet<Hash>,
     pub sent: SentCounts,
 }
 
@@ -60,7 +52,6 @@ impl PeerStreams {
             peers: BTreeMap::new(),
             writes: BTreeMap::new(),
             proposals: VecDeque::new(),
-            gossiped: HashSet::new(),
             sent: SentCounts::default(),
         }
     }
@@ -124,21 +115,19 @@ impl PeerStreams {
     }
 
     pub fn route(&mut self, route: Route) {
-        let sent = match route {
+        match route {
             Route::Direct(peers, packets) => {
-                packets.iter().for_each(|packet| self.queue(&peers, packet));
-                Ok(())
+                packets.iter().for_each(|packet| self.queue(&peers, packet))
             }
             Route::Greeting(peer, needs) => {
                 let bytes = needs.encode();
                 self.sent.add("greeting", 1, bytes.len());
-                self.stream(&peer)
-                    .map_or(Ok(()), |stream| self.network.set_greeting(stream, &bytes))
+                if let Some(stream) = self.stream(&peer)
+                    && let Err(error) = self.network.set_greeting(stream, &bytes)
+                {
+                    tracing::warn!(%error, "cannot greet a peer");
+                }
             }
-            Route::Gossip { to, packet, is_own } => self.gossip(&to, &packet, is_own),
-        };
-        if let Err(error) = sent {
-            tracing::warn!(%error, "cannot send a consensus message");
         }
     }
 
@@ -150,6 +139,7 @@ impl PeerStreams {
                 number,
                 envelope,
                 range,
+                ..
             } => {
                 self.sent.add("envelope", 1, range.len());
                 Bulk::Piece {
@@ -205,41 +195,13 @@ impl PeerStreams {
         bytes
     }
 
-    fn peers_of(&self, keys: &[PublicKey]) -> Vec<Peer> {
-        keys.iter().filter_map(|key| self.peer(key)).collect()
-    }
-
-    pub fn publish(&mut self, to: &[PublicKey], envelope: Vec<u8>) {
-        self.sent.add("gossipsub", to.len(), envelope.len());
-        let to = self.peers_of(to);
-        if let Err(error) = self
-            .network
-            .publish_to(to, Channel::Transactions, envelope, false)
-        {
-            tracing::warn!(%error, "cannot gossip transactions");
-        }
-    }
-
-    /// The message of another node always gets a new edition. A copy of its first one may wait here,
-    /// and is then not forwarded, because the filter has passed this one.
-    fn gossip(
-        &mut self,
-        to: &[PublicKey],
-        packet: &Packet,
-        is_own: bool,
-    ) -> Result<(), PublishError> {
-        let Packet::Message(message) = packet else {
-            return Ok(());
-        };
-        let bytes = codec::encode(message);
-        if self.gossiped.len() >= GOSSIPED_MAX {
-            self.gossiped.clear();
-        }
-        let is_first = is_own && self.gossiped.insert(hash(Domain::Vote, &bytes));
+    /// A consensus message always gets a new edition, or peers would ignore a repeated one as known.
+    pub fn publish(&mut self, to: &[PublicKey], channel: Channel, bytes: Vec<u8>) {
         self.sent.add("gossipsub", to.len(), bytes.len());
-        let to = self.peers_of(to);
-        self.network
-            .publish_to(to, Channel::Consensus, bytes, !is_first)
-            .map(drop)
+        let to = to.iter().filter_map(|key| self.peer(key)).collect();
+        let is_repeated = channel == Channel::Consensus;
+        if let Err(error) = self.network.publish_to(to, channel, bytes, is_repeated) {
+            tracing::warn!(%error, %channel, "cannot gossip a message");
+        }
     }
 }

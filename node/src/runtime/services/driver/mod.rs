@@ -5,21 +5,26 @@
 
 mod links;
 mod requests;
+mod turns;
 
 use super::replica_handle::{ReplicaHandle, ReplicaRequest};
 use crate::{
-    replica::Input,
+    replica::{Input, Pace},
     runtime::{chain_view::ChainView, lock},
     tasks,
 };
-use ledger::{hash::ChainId, keys::SecretKey};
+use ledger::{
+    codec,
+    hash::ChainId,
+    keys::{SecretKey, Signature},
+};
 use links::PeerStreams;
 use links::SentCounts;
 use node_network::{
     FetchVerdict, NetworkCore, NetworkEffect, NetworkInput, PeerLink, RequestId, Wanted,
     peers_pause,
 };
-use p2p::{Network, Peer, Response};
+use p2p::{Channel, Network, Peer, Response};
 use std::{
     collections::{BTreeSet, HashMap},
     convert::Infallible,
@@ -36,7 +41,7 @@ use tokio::{
 const _: () = assert!(
     node_network::BODIES_ASKED_MAX == p2p::BODIES_ASKED_MAX
         && node_network::PACING_VERSION == p2p::PACING_VERSION
-        && node_network::HEARTBEAT_VERSION == p2p::RELAYING_VERSION
+        && node_network::RELAYING_VERSION == p2p::RELAYING_VERSION
         && node_network::GREETING_BYTES_MAX == p2p::GREETING_BYTES_MAX
 );
 
@@ -60,6 +65,8 @@ struct DriverState {
     due_statuses: BTreeSet<Peer>,
     requests: HashMap<RequestId, AbortHandle>,
     callers: HashMap<u64, oneshot::Sender<(Peer, Response)>>,
+    /// The answers that wait for their turns.
+    answers: HashMap<u64, oneshot::Sender<u64>>,
     last_ticket: u64,
 }
 
@@ -79,6 +86,7 @@ impl NetworkDriver {
                 due_statuses: BTreeSet::new(),
                 requests: HashMap::new(),
                 callers: HashMap::new(),
+                answers: HashMap::new(),
                 last_ticket: 0,
             }),
             network,
@@ -136,7 +144,18 @@ impl NetworkDriver {
                 state.streams.transmit(peer, transmission)
             }
             NetworkEffect::PublishEnvelope(to, envelope) => {
-                state.streams.publish(&to, envelope.to_vec())
+                state
+                    .streams
+                    .publish(&to, Channel::Transactions, envelope.to_vec())
+            }
+            NetworkEffect::PublishMessage(to, message) => {
+                state
+                    .streams
+                    .publish(&to, Channel::Consensus, codec::encode(&*message))
+            }
+            NetworkEffect::AnswerTurn { ticket, bytes_max } => {
+                // Its request may have just been given up.
+                let _ = state.answers.remove(&ticket)?.send(bytes_max);
             }
             NetworkEffect::RequestStatus(key) => {
                 state.due_statuses.extend(state.streams.peer(&key));
@@ -166,9 +185,20 @@ impl NetworkDriver {
         None
     }
 
-    /// Calls a method of the core that sends nothing.
-    pub fn read<T>(&self, read: impl FnOnce(&mut NetworkCore, Duration) -> T) -> T {
-        read(&mut lock(&self.state).core, self.started.elapsed())
+    pub fn read<T>(&self, read: impl FnOnce(&NetworkCore, Duration) -> T) -> T {
+        read(&lock(&self.state).core, self.started.elapsed())
+    }
+
+    pub fn take_pace(&self) -> Option<Pace> {
+        lock(&self.state).core.take_pace(self.started.elapsed())
+    }
+
+    pub fn remember_direct(&self, envelope: Signature) {
+        lock(&self.state).core.direct_envelopes.remember(envelope);
+    }
+
+    pub fn take_copy_of_direct(&self, envelope: &Signature) -> bool {
+        lock(&self.state).core.direct_envelopes.take_copy(envelope)
     }
 
     pub fn is_downloading(&self) -> bool {

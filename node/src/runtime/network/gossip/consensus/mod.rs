@@ -21,7 +21,7 @@ use ledger::{
     validators::ValidatorSet,
 };
 use node_network::{Heartbeat, NetworkInput, Packet};
-use p2p::{Gossip, Peer, Verdict};
+use p2p::{Delivery, Peer, Verdict};
 
 /// The most votes that are verified in one batch, before their messages are checked one by one.
 const BATCH_VOTES_MAX: usize = 256;
@@ -30,7 +30,7 @@ const BATCH_VOTES_MAX: usize = 256;
 pub(super) fn check(
     context: &GossipContext<'_>,
     checker: &mut MessageChecker,
-    batch: impl Iterator<Item = Gossip>,
+    batch: impl Iterator<Item = Delivery>,
     on_heartbeat: impl Fn(Peer, &Heartbeat),
 ) {
     let messages: Vec<_> = batch
@@ -48,9 +48,9 @@ pub(super) fn check(
 /// Also handles the packets that are no consensus messages.
 fn decode(
     context: &GossipContext<'_>,
-    gossip: Gossip,
+    gossip: Delivery,
     on_heartbeat: impl Fn(Peer, &Heartbeat),
-) -> Option<(Gossip, Message)> {
+) -> Option<(Delivery, Message)> {
     let packet = if gossip.id.is_direct() {
         Packet::decode(&gossip.data)
     } else {
@@ -65,7 +65,6 @@ fn decode(
             context.driver.step(NetworkInput::Packet {
                 from: context.network.key_of(gossip.from),
                 packet,
-                by_gossip: false,
             });
         }
         Err(_) => context.drop_gossip(&gossip, DropReason::Malformed),
@@ -76,7 +75,7 @@ fn decode(
 fn pass_on(
     context: &GossipContext<'_>,
     checker: &mut MessageChecker,
-    gossip: Gossip,
+    gossip: Delivery,
     message: Message,
 ) {
     let newest = context.chain.newest_state();
@@ -88,20 +87,11 @@ fn pass_on(
         Ok(timing) => timing,
         Err(reason) => return context.drop_gossip(&gossip, reason),
     };
-    let mut verdict = timing.verdict();
     if timing != MessageTiming::FarAhead {
         context.driver.step(NetworkInput::Packet {
             from,
             packet: Packet::Message(message.clone()),
-            by_gossip: !gossip.id.is_direct(),
         });
-        if verdict == Verdict::Accept
-            && !context
-                .driver
-                .read(|core, _| core.forwards_gossip_of(&from))
-        {
-            verdict = Verdict::Keep;
-        }
         if let Message::Vote(SignedVote { vote, .. }) = &message {
             let is_direct = from.address() == vote.validator;
             context.absence.record_vote(vote, is_direct);
@@ -110,9 +100,11 @@ fn pass_on(
     // A verdict wakes the network's thread. For a direct message it is only credit, which a
     // validator does not need.
     if !gossip.id.is_direct() || state.next_validators().get(&from.address()).is_none() {
-        context.network.verdict(gossip.id, gossip.from, verdict);
+        context
+            .network
+            .verdict(gossip.id, gossip.from, timing.verdict());
     }
-    let request = ReplicaRequest::Gossip {
+    let request = ReplicaRequest::FromPeer {
         input: Input::Message { from, message },
         report_accepted: None,
         permit: gossip.permit,
@@ -136,7 +128,8 @@ enum MessageTiming {
 impl MessageTiming {
     const fn verdict(self) -> Verdict {
         match self {
-            Self::InTime => Verdict::Accept,
+            // The network core relays it, and not gossipsub.
+            Self::InTime => Verdict::Keep,
             Self::Late | Self::FarAhead => Verdict::Ignore,
         }
     }

@@ -1,16 +1,16 @@
 //! Seals this node's own envelopes, and repairs their loss with announcements.
 
-use super::{
-    EnvelopeSender, LinkPriority,
-    log::{FeedLog, LogItem, SealedEnvelope},
-    pace::CREDIT_STEP,
+use super::{NewEnvelope, Uplink, pace::CREDIT_STEP};
+use crate::{
+    feed::FeedPosition,
+    greeting::Needs,
+    link::{FeedLog, LinkPriority, LogItem, SealedEnvelope},
+    peers::{Peer, Peers},
 };
-use crate::{feed::FeedPosition, greeting::Needs};
 use ledger::{
     codec,
     envelope::{ENVELOPE_TRANSACTIONS_MAX, Envelope},
     hash::TxId,
-    keys::PublicKey,
     transaction::VerifiedTransaction,
     units::Height,
 };
@@ -29,7 +29,7 @@ const OTHERS_ANNOUNCED_TO: usize = 4;
 const BUSY_ANNOUNCEMENT_PAUSE: Duration = Duration::from_secs(10);
 const BUSY_ANNOUNCEMENT_IDS_MAX: usize = 32;
 
-impl EnvelopeSender {
+impl Uplink {
     /// Adds transactions that the replica has released. It accepted them in `epoch`.
     pub fn add(&mut self, transactions: Vec<VerifiedTransaction>, epoch: Height, now: Duration) {
         if epoch != self.collected_epoch {
@@ -59,10 +59,9 @@ impl EnvelopeSender {
             return;
         }
         let transactions = std::mem::take(&mut self.collected);
-        let (envelope, position) = self.seal(&transactions, self.collected_epoch);
-        self.publish(Arc::clone(&envelope.bytes), |peer| peer.is_unpaced);
+        let (envelope, position) = self.seal(&transactions, self.collected_epoch, true, None);
         let length = std::mem::take(&mut self.collected_bytes);
-        let log = self.logs.entry(self.own_feed()).or_default();
+        let log = self.logs.entry(self.own_feed).or_default();
         log.push(LogItem::Envelope(envelope), position, length, None);
         self.next_seal = now + COLLECT;
     }
@@ -75,43 +74,48 @@ impl EnvelopeSender {
         epoch: Height,
         follower: Arc<Needs>,
     ) {
-        let (envelope, position) = self.seal(transactions, epoch);
-        self.publish(Arc::clone(&envelope.bytes), |peer| {
-            peer.is_unpaced && follower.unreached.contains(&peer.address)
-        });
-        let log = self.logs.entry(self.own_feed()).or_default();
+        let (envelope, position) =
+            self.seal(transactions, epoch, true, Some(Arc::clone(&follower)));
+        let log = self.logs.entry(self.own_feed).or_default();
         log.push(LogItem::Envelope(envelope), position, 0, Some(follower));
     }
 
     /// The newest item of this node's own feed, if it is recent.
     pub fn own_position(&self) -> Option<FeedPosition> {
-        self.logs.get(&self.own_feed())?.newest()
+        self.logs.get(&self.own_feed)?.newest()
     }
 
     /// The bytes of all transactions that the replica has released.
     pub fn released(&self) -> u64 {
-        self.logs.get(&self.own_feed()).map_or(0, FeedLog::end) + self.collected_bytes
+        self.logs.get(&self.own_feed).map_or(0, FeedLog::end) + self.collected_bytes
     }
 
     fn seal(
         &mut self,
         transactions: &[VerifiedTransaction],
         epoch: Height,
+        is_in_feed: bool,
+        sent_by: Option<Arc<Needs>>,
     ) -> (SealedEnvelope, FeedPosition) {
         let id = (self.incarnation, self.sequence);
         self.sequence += 1;
         let signed = transactions.iter().map(|t| t.signed().clone()).collect();
         let envelope = Envelope::seal(&self.key, &self.chain, id, epoch, signed);
-        self.outgoing.sealed.push(envelope.signature);
         let sealed = SealedEnvelope {
             number: self.next_number(),
             bytes: codec::encode(&envelope).into(),
         };
+        self.outgoing.sealed.push(NewEnvelope {
+            signature: envelope.signature,
+            bytes: Arc::clone(&sealed.bytes),
+            is_in_feed,
+            sent_by,
+        });
         (sealed, FeedPosition::of_envelope(&envelope.id))
     }
 
     /// Seals the first of some transactions that were sent before, each with its epoch.
-    fn seal_again(
+    pub fn seal_again(
         &mut self,
         transactions: Vec<(Height, VerifiedTransaction)>,
     ) -> Vec<SealedEnvelope> {
@@ -124,29 +128,34 @@ impl EnvelopeSender {
             bytes += transaction.encoded_bytes();
             by_epoch.entry(epoch).or_default().push(transaction);
         }
-        let seal = |(epoch, all): (Height, Vec<_>)| self.seal(&all, epoch).0;
+        let seal = |(epoch, all): (Height, Vec<_>)| self.seal(&all, epoch, false, None).0;
         by_epoch.into_iter().map(seal).collect()
     }
 
     /// Tells peers the ids of transactions that were sent a while ago and are still pending.
-    pub fn announce(&mut self, transactions: Vec<(Height, VerifiedTransaction)>, now: Duration) {
-        let ids: Vec<TxId> = transactions.iter().map(|(_, one)| one.id()).collect();
-        let own_feed = self.own_feed();
-        let is_busy = self.is_held_back(now);
+    pub fn announce(&mut self, peers: &mut Peers, ids: &[TxId], now: Duration) {
+        let own_feed = self.own_feed;
+        let is_busy = self.is_held_back(peers, now);
         let may_be_lost = !is_busy || now >= self.doubted_at + BUSY_ANNOUNCEMENT_PAUSE;
         if may_be_lost {
             self.doubted_at = now;
         }
-        let (usual, mut others): (Vec<_>, Vec<_>) = self
-            .links
-            .values_mut()
-            .filter(|link| link.is_ready_for_announcement())
-            .filter(|link| !link.is_behind(&self.logs, own_feed, u64::MAX))
-            .partition(|link| link.priority_of(&own_feed) == Some(LinkPriority::Validator));
-        others.sort_by_key(|link| (link.announced_at, !link.is_validator));
+        let (usual, mut others): (Vec<_>, Vec<_>) = peers
+            .listeners_mut()
+            .filter(|peer| peer.sender.is_ready_for_announcement())
+            .filter(|peer| !peer.sender.is_behind(&self.logs, own_feed, u64::MAX))
+            .partition(|peer| peer.sender.priority_of(&own_feed) == Some(LinkPriority::Validator));
+        others.sort_by_key(|peer| {
+            (
+                peer.is_silent(),
+                peer.sender.announced_at,
+                !peer.is_validator,
+            )
+        });
         others.truncate(OTHERS_ANNOUNCED_TO);
-        for link in usual.into_iter().chain(others) {
-            let is_direct = link.is_validator && link.priority_of(&own_feed).is_some();
+        for peer in usual.into_iter().chain(others) {
+            let link = &mut peer.sender;
+            let is_direct = peer.is_validator && link.priority_of(&own_feed).is_some();
             let count = match (is_busy && !is_direct, may_be_lost) {
                 (false, _) => ids.len(),
                 (true, true) => ids.len().min(BUSY_ANNOUNCEMENT_IDS_MAX),
@@ -154,56 +163,21 @@ impl EnvelopeSender {
             };
             link.may_ask = true;
             link.announced_at = now;
-            link.notify(
-                GossipNotice::Have(ids[..count].to_vec()),
-                &mut self.outgoing.direct,
-            );
-        }
-        if self.gossipsub.iter().any(|peer| peer.is_unpaced) && self.validators_backlog().is_none()
-        {
-            for envelope in self.seal_again(transactions) {
-                self.publish(envelope.bytes, |peer| peer.is_unpaced);
-            }
+            let notice = link.notice(GossipNotice::Have(ids[..count].to_vec()));
+            self.outgoing.direct.push((peer.link.key, notice));
         }
     }
 
     /// Sends a peer the transactions that it has asked for.
-    pub fn resend(&mut self, peer: &PublicKey, transactions: Vec<(Height, VerifiedTransaction)>) {
+    pub fn resend(&mut self, peer: &mut Peer, transactions: Vec<(Height, VerifiedTransaction)>) {
         for envelope in self.seal_again(transactions) {
-            if let Some(link) = self.links.get_mut(peer) {
-                link.send_first(envelope);
-            }
+            peer.sender.send_first(envelope);
         }
     }
 
     /// Asks a peer for transactions that it has announced.
-    pub fn ask(&mut self, peer: &PublicKey, ids: Vec<TxId>) {
-        if let Some(link) = self.links.get_mut(peer) {
-            link.notify(GossipNotice::Want(ids), &mut self.outgoing.direct);
-        }
-    }
-
-    /// Handles a peer's notice. Returns it if the replica must answer it.
-    pub fn receive(
-        &mut self,
-        peer: &PublicKey,
-        notice: GossipNotice,
-        now: Duration,
-    ) -> Option<GossipNotice> {
-        let link = self.links.get_mut(peer)?;
-        let is_for_replica = match notice {
-            GossipNotice::Pause(is_paused) => {
-                self.streams_opened += u64::from(link.paused.is_set() && !is_paused);
-                link.paused.record(is_paused, now);
-                false
-            }
-            GossipNotice::Backlog(has_backlog) => {
-                link.peer_backlog.record(has_backlog, now);
-                false
-            }
-            GossipNotice::Have(_) => link.accepts_announcement(now),
-            GossipNotice::Want(_) => std::mem::take(&mut link.may_ask),
-        };
-        is_for_replica.then_some(notice)
+    pub fn ask(&mut self, peer: &mut Peer, ids: Vec<TxId>) {
+        let notice = peer.sender.notice(GossipNotice::Want(ids));
+        self.outgoing.direct.push((peer.link.key, notice));
     }
 }

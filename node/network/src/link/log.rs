@@ -7,20 +7,20 @@ use crate::{feed::FeedPosition, greeting::Needs, packet::Packet};
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 #[derive(Clone, Debug)]
-pub(super) struct SealedEnvelope {
+pub struct SealedEnvelope {
     /// Higher for each item that this node has logged or sealed later.
     pub number: u64,
     pub bytes: Arc<[u8]>,
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum LogItem {
+pub enum LogItem {
     Envelope(SealedEnvelope),
     Block { number: u64, packet: Arc<Packet> },
 }
 
 #[derive(Debug)]
-pub(super) struct LogEntry {
+pub struct LogEntry {
     pub item: LogItem,
     pub position: FeedPosition,
     /// The offsets before and after it.
@@ -33,7 +33,7 @@ pub(super) struct LogEntry {
 }
 
 impl LogEntry {
-    pub(super) const fn number(&self) -> u64 {
+    pub const fn number(&self) -> u64 {
         match &self.item {
             LogItem::Envelope(SealedEnvelope { number, .. }) | LogItem::Block { number, .. } => {
                 *number
@@ -50,7 +50,7 @@ impl LogEntry {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct FeedLog {
+pub struct FeedLog {
     entries: VecDeque<LogEntry>,
     first_index: u64,
     end: u64,
@@ -58,41 +58,41 @@ pub(super) struct FeedLog {
 }
 
 impl FeedLog {
-    pub(super) const fn first_index(&self) -> u64 {
+    pub const fn first_index(&self) -> u64 {
         self.first_index
     }
 
-    pub(super) fn next_index(&self) -> u64 {
+    pub fn next_index(&self) -> u64 {
         self.first_index + self.entries.len() as u64
     }
 
-    pub(super) const fn end(&self) -> u64 {
+    pub const fn end(&self) -> u64 {
         self.end
     }
 
-    pub(super) fn get(&self, index: u64) -> Option<&LogEntry> {
+    pub fn get(&self, index: u64) -> Option<&LogEntry> {
         let index = usize::try_from(index.checked_sub(self.first_index)?).ok()?;
         self.entries.get(index)
     }
 
     /// The offset before an item.
-    pub(super) fn offset_of(&self, index: u64) -> u64 {
+    pub fn offset_of(&self, index: u64) -> u64 {
         let entry = self.get(index.max(self.first_index));
         entry.map_or(self.end, |entry| entry.start)
     }
 
-    pub(super) fn newest(&self) -> Option<FeedPosition> {
+    pub fn newest(&self) -> Option<FeedPosition> {
         Some(self.entries.back()?.position)
     }
 
     /// The index of the first item that a node at this position lacks.
-    pub(super) fn index_after(&self, position: FeedPosition) -> u64 {
+    pub fn index_after(&self, position: FeedPosition) -> u64 {
         let newest_first = self.entries.iter().rev();
         let later = newest_first.take_while(|entry| !position.has_reached(entry.position));
         self.next_index() - later.count() as u64
     }
 
-    pub(super) fn contains(&self, position: FeedPosition) -> bool {
+    pub fn contains(&self, position: FeedPosition) -> bool {
         self.entries
             .iter()
             .rev()
@@ -101,7 +101,7 @@ impl FeedLog {
     }
 
     /// Appends an item that advances the offset by `length`.
-    pub(super) fn push(
+    pub fn push(
         &mut self,
         item: LogItem,
         position: FeedPosition,
@@ -122,7 +122,7 @@ impl FeedLog {
     }
 
     /// Removes the items that the credit has covered for `kept_for`, and the oldest of too many bytes.
-    pub(super) fn trim(&mut self, credit: u64, kept_for: Duration, bytes_max: u64, now: Duration) {
+    pub fn trim(&mut self, credit: u64, kept_for: Duration, bytes_max: u64, now: Duration) {
         let newest_first = self.entries.iter_mut().rev();
         let unmarked = newest_first.take_while(|entry| entry.covered_at.is_none());
         for entry in unmarked.filter(|entry| entry.end <= credit) {

@@ -1,7 +1,11 @@
-//! What a sender does with peers that are fast, slow, silent, paused or old. The simulator has the
+//! What a sender does with peers that are fast, slow, silent or paused. The simulator has the
 //! tests with bandwidth.
 
 use super::{own_feed::COLLECT, pace::PROPOSAL_TRANSACTIONS_MIN, *};
+use crate::{
+    link::{ANSWER_BYTES, FeedShare},
+    peers::tests::table,
+};
 use ledger::{
     test_chain::{self, key},
     transaction::Operation,
@@ -12,50 +16,41 @@ const CHAIN: ChainId = ChainId([3; 32]);
 const MS: Duration = Duration::from_millis(1);
 
 struct Scene {
-    sender: EnvelopeSender,
+    sender: Uplink,
+    peers: Peers,
     now: Duration,
     nonce: u64,
     /// What was sent and has not been looked at.
     sent: Vec<(PublicKey, Transmission)>,
-    published: Vec<PublicKey>,
+    turns: Vec<(u64, u64)>,
 }
 
 fn peer(number: u8) -> PublicKey {
     key(number).public_key()
 }
 
-fn validators() -> ValidatorSet {
-    test_chain::validator_set(&[1, 2, 3, 4].map(key))
-}
-
-fn link(number: u8, priority: LinkPriority) -> PlannedLink {
-    let share = FeedShare {
-        priority,
-        after: None,
-    };
-    PlannedLink {
-        key: peer(number),
-        address: key(number).address(),
-        stream: 1,
-        has_feeds: true,
-        is_downstream: false,
-        shares: [(FeedId::Envelopes(key(1).address()), share)].into(),
-    }
-}
-
 impl Scene {
-    /// Validator 1, with these peers.
-    fn new(plan: SendingPlan) -> Self {
-        let mut sender = EnvelopeSender::new(key(1), CHAIN);
+    /// Validator 1, whose feed these peers get.
+    fn new(shares: &[(u8, LinkPriority)]) -> Self {
+        let mut sender = Uplink::new(key(1), CHAIN);
         sender.begin(1);
-        sender.follow_chain(&validators(), Duration::ZERO);
-        sender.set_plan(plan, Duration::ZERO);
+        let mut peers = table(1, shares.iter().map(|(number, _)| *number));
+        for &(number, priority) in shares {
+            let share = FeedShare {
+                priority,
+                is_full: false,
+                after: None,
+            };
+            peers.get_mut(&peer(number)).unwrap().feeds.shares = [(sender.own_feed, share)].into();
+        }
+        sender.follow_shares(&mut peers);
         let mut scene = Self {
             sender,
+            peers,
             now: Duration::ZERO,
             nonce: 0,
             sent: Vec::new(),
-            published: Vec::new(),
+            turns: Vec::new(),
         };
         scene.advance(MS);
         scene
@@ -67,22 +62,34 @@ impl Scene {
 
     /// The other validators, and followers from number 10 on.
     fn with_followers(priorities: &[LinkPriority]) -> Self {
-        let validators = (2..=4).map(|number| link(number, LinkPriority::Validator));
-        let followers = (10..)
-            .zip(priorities)
-            .map(|(n, priority)| link(n, *priority));
-        Self::new(SendingPlan {
-            links: validators.chain(followers).collect(),
-            gossipsub: Vec::new(),
-        })
+        let validators = (2..=4).map(|number| (number, LinkPriority::Validator));
+        Self::new(&Vec::from_iter(
+            validators.chain((10..).zip(priorities.iter().copied())),
+        ))
     }
 
     fn advance(&mut self, time: Duration) {
         self.now += time;
-        let outgoing = self.sender.poll(self.now);
+        self.peers.review(self.now);
+        let outgoing = self.sender.poll(&mut self.peers, self.now);
         self.sent.extend(outgoing.direct);
-        let receivers = outgoing.published.into_iter().flat_map(|(to, _)| to);
-        self.published.extend(receivers);
+        self.turns.extend(outgoing.turns);
+    }
+
+    fn link(&mut self, number: u8) -> &mut crate::link::PacedLink {
+        &mut self.peers.get_mut(&peer(number)).unwrap().sender
+    }
+
+    fn receive(&mut self, number: u8, notice: &GossipNotice) -> bool {
+        let now = self.now;
+        self.link(number).receive(notice, now)
+    }
+
+    fn acknowledge_probe(&mut self, from: &PublicKey, probe: u64) {
+        let peer = self.peers.get_mut(from).unwrap();
+        if let Some(sent_at) = self.sender.acknowledge(peer, probe, self.now) {
+            self.peers.record_acknowledgement(from, sent_at, self.now);
+        }
     }
 
     fn transaction(&mut self, kilobytes: usize) -> VerifiedTransaction {
@@ -111,9 +118,7 @@ impl Scene {
             for (to, transmission) in std::mem::take(&mut self.sent) {
                 match (numbers.iter().find(|n| peer(**n) == to), transmission) {
                     (None, unread) => self.sent.push((to, unread)),
-                    (_, Transmission::Probe(probe)) => {
-                        self.sender.acknowledge(&to, probe, self.now)
-                    }
+                    (_, Transmission::Probe(probe)) => self.acknowledge_probe(&to, probe),
                     (
                         Some(number),
                         Transmission::Piece {
@@ -132,7 +137,9 @@ impl Scene {
     }
 
     fn pace(&mut self) -> Pace {
-        self.sender.take_pace(self.now, Vec::new()).unwrap()
+        self.sender
+            .take_pace(&self.peers, self.now, Vec::new())
+            .unwrap()
     }
 
     fn unread_bytes(&self, number: u8) -> usize {
@@ -150,7 +157,6 @@ fn a_quiet_node_sends_a_transaction_without_waiting_for_an_acknowledgement() {
     assert!(scene.pace().credit > 2_000);
     scene.add(1);
     assert!([2, 3, 4].iter().all(|n| scene.unread_bytes(*n) > 1_000));
-    assert_eq!(scene.published, []);
 }
 
 #[test]
@@ -169,15 +175,15 @@ fn silent_peers_hold_nothing_back_for_long() {
     let mut scene = Scene::direct();
     scene.add(200);
     assert!(scene.acknowledge(&[2]).is_empty());
-    scene.advance(Duration::from_secs(3));
+    scene.advance(Duration::from_secs(4));
     assert_eq!(scene.acknowledge(&[2]), [2]);
 
     let mut scene = Scene::direct();
     scene.add(200);
-    scene.advance(Duration::from_secs(4));
+    (2..=4).for_each(|number| _ = scene.receive(number, &GossipNotice::Pause(true)));
     let mut credits = Vec::new();
     for _ in 0..4 {
-        scene.sender.follow_chain(&validators(), scene.now);
+        scene.sender.earn_credit(&scene.peers, scene.now);
         scene.advance(MS);
         credits.push(scene.pace().credit);
     }
@@ -195,10 +201,10 @@ fn peers_that_acknowledge_very_slowly_cannot_stop_the_credit() {
                 |(to, sent): &(_, _)| *to == peer(number) && matches!(sent, Transmission::Probe(_));
             let oldest = scene.sent.iter().position(is_probe).unwrap();
             if let (to, Transmission::Probe(probe)) = scene.sent.remove(oldest) {
-                scene.sender.acknowledge(&to, probe, scene.now);
+                scene.acknowledge_probe(&to, probe);
             }
         }
-        scene.sender.follow_chain(&validators(), scene.now);
+        scene.sender.earn_credit(&scene.peers, scene.now);
     }
     assert!(scene.pace().credit > 100_000);
 }
@@ -207,9 +213,7 @@ fn peers_that_acknowledge_very_slowly_cannot_stop_the_credit() {
 fn a_pause_ends_if_the_peer_does_not_repeat_it() {
     let mut scene = Scene::direct();
     scene.acknowledge(&[2, 3, 4]);
-    scene
-        .sender
-        .receive(&peer(2), GossipNotice::Pause(true), scene.now);
+    scene.receive(2, &GossipNotice::Pause(true));
     scene.advance(5000 * MS);
     scene.add(1);
     assert_eq!(scene.acknowledge(&[2, 3, 4]), [2, 3, 4]);
@@ -221,7 +225,7 @@ fn proposals_are_small_while_the_links_do_not_answer() {
     scene.acknowledge(&[2, 3, 4]);
     let ids_max = |scene: &mut Scene| scene.pace().proposal_transactions_max;
     assert!(ids_max(&mut scene) > 10_000);
-    scene.sender.record_proposal(10_000);
+    (2..=4).for_each(|number| scene.link(number).window.record_sent(320_000));
     scene.advance(MS);
     scene.advance(Duration::from_secs(4));
     assert_eq!(ids_max(&mut scene), PROPOSAL_TRANSACTIONS_MIN);
@@ -231,38 +235,59 @@ fn proposals_are_small_while_the_links_do_not_answer() {
 fn a_peer_that_catches_up_gets_nothing_and_does_not_set_the_pace() {
     let mut scene = Scene::direct();
     for number in [3, 4] {
-        scene
-            .sender
-            .receive(&peer(number), GossipNotice::Pause(true), scene.now);
+        scene.receive(number, &GossipNotice::Pause(true));
     }
     scene.add(200);
     assert_eq!(scene.acknowledge(&[2]), [2]);
     assert_eq!(scene.unread_bytes(3), 0);
-    scene
-        .sender
-        .receive(&peer(3), GossipNotice::Pause(false), scene.now);
+    scene.receive(3, &GossipNotice::Pause(false));
     scene.add(1);
     assert_eq!(scene.acknowledge(&[2, 3]), [2, 3]);
 }
 
 #[test]
-fn gossipsub_carries_a_copy_only_for_an_older_peer() {
-    let older = GossipsubPeer {
-        key: peer(4),
-        address: key(4).address(),
-        is_essential: true,
-        is_unpaced: true,
-        needs: None,
+fn answers_to_followers_take_turns_and_wait_for_the_validators() {
+    let mut scene = Scene::with_followers(&[LinkPriority::Spare; 3]);
+    let followers = [10, 11, 12];
+    scene.acknowledge(&[2, 3, 4, 10, 11, 12]);
+    let finish = |scene: &mut Scene| {
+        let [(ticket, bytes)] = std::mem::take(&mut scene.turns)[..] else {
+            panic!("not one answer at a time");
+        };
+        scene
+            .link(u8::try_from(ticket).unwrap())
+            .end_answer(ticket, ANSWER_BYTES);
+        scene.acknowledge(&followers);
+        bytes
     };
-    let mut scene = Scene::new(SendingPlan {
-        links: [2, 3].map(|n| link(n, LinkPriority::Validator)).into(),
-        gossipsub: vec![older],
-    });
-    scene.add(100);
-    assert_eq!(scene.published, [peer(4)]);
-    assert!(scene.pace().credit < 100_000);
-    assert_eq!(scene.acknowledge(&[2]), [2]);
-    assert!(scene.pace().credit > 100_000);
+    for number in followers {
+        scene.link(number).queue_answer(number.into(), false);
+    }
+    scene.advance(MS);
+    let sizes = followers.map(|_| finish(&mut scene));
+    assert_eq!(sizes, [ANSWER_BYTES, ANSWER_BYTES, u64::MAX]);
+
+    scene.add(200);
+    scene.advance(100 * MS);
+    scene.acknowledge(&followers);
+    scene.link(10).queue_answer(10, false);
+    scene.link(11).queue_answer(11, true);
+    scene.advance(MS);
+    assert!(
+        matches!(scene.turns[..], [(11, _)]),
+        "only a joining node has a turn"
+    );
+}
+
+#[test]
+fn a_follower_that_does_not_read_its_answer_holds_up_the_others_only_briefly() {
+    let mut scene = Scene::with_followers(&[LinkPriority::Spare; 2]);
+    scene.link(10).queue_answer(10, false);
+    scene.link(11).queue_answer(11, false);
+    scene.advance(MS);
+    assert_eq!(scene.turns.len(), 1);
+    scene.advance(300 * MS);
+    assert_eq!(scene.turns.len(), 2);
 }
 
 #[test]
@@ -288,20 +313,19 @@ fn followers_without_a_slot_share_a_window_and_wait_for_the_validators() {
 
 #[test]
 fn a_sentry_limits_the_credit_to_its_own_room() {
-    let mut scene = Scene::new(SendingPlan {
-        links: vec![link(10, LinkPriority::Validator)],
-        gossipsub: Vec::new(),
-    });
+    let mut scene = Scene::new(&[(10, LinkPriority::Validator)]);
     scene.add(1);
     let after = scene.sender.own_position().unwrap();
-    let feed = scene.sender.own_feed();
+    let feed = scene.sender.own_feed;
     let room = crate::RelayRoom {
         feed,
         after,
         bytes: 5_000,
         bytes_per_second: 100_000,
     };
-    scene.sender.set_room(&peer(10), &room, scene.now);
+    scene
+        .sender
+        .set_room(scene.peers.get_mut(&peer(10)).unwrap(), &room, scene.now);
     scene.acknowledge(&[10]);
     assert_eq!(scene.pace().credit, scene.sender.released() + 5_000);
 }
@@ -325,15 +349,17 @@ fn a_peer_gets_what_it_asks_for_once_for_each_announcement() {
     let mut scene = Scene::direct();
     let pending = vec![(Height(0), scene.transaction(1))];
     let want = GossipNotice::Want(vec![pending[0].1.id()]);
-    let asks = |scene: &mut Scene| scene.sender.receive(&peer(2), want.clone(), scene.now);
-    assert!(asks(&mut scene).is_none());
-    scene.sender.announce(pending.clone(), scene.now);
-    assert_eq!(asks(&mut scene), Some(want.clone()));
-    assert!(asks(&mut scene).is_none());
-    scene.sender.resend(&peer(2), pending);
+    assert!(!scene.receive(2, &want));
+    scene
+        .sender
+        .announce(&mut scene.peers, want.ids(), scene.now);
+    assert!(scene.receive(2, &want));
+    assert!(!scene.receive(2, &want));
+    scene
+        .sender
+        .resend(scene.peers.get_mut(&peer(2)).unwrap(), pending);
     scene.advance(MS);
     assert_eq!(scene.acknowledge(&[2, 3, 4]), [2]);
-    assert_eq!(scene.published, []);
 }
 
 #[test]
@@ -348,15 +374,15 @@ fn a_link_is_saturated_while_transactions_wait_for_it() {
             let is_probe = |one: &(_, _)| one.0 == to && matches!(one.1, Transmission::Probe(_));
             let oldest = scene.sent.iter().position(is_probe).unwrap();
             if let (_, Transmission::Probe(probe)) = scene.sent.remove(oldest) {
-                scene.sender.acknowledge(&to, probe, scene.now);
+                scene.acknowledge_probe(&to, probe);
             }
         }
         scene.advance(MS);
     }
-    assert_eq!(scene.sender.saturated_links(scene.now).len(), 3);
+    assert_eq!(saturated_links(&scene.peers, scene.now).len(), 3);
     let pace = scene.pace();
     assert_eq!(pace.proposal_transactions_max, PROPOSAL_TRANSACTIONS_MIN);
     assert_eq!(scene.acknowledge(&[2, 3, 4]), [2, 3, 4]);
     scene.advance(1000 * MS);
-    assert_eq!(scene.sender.saturated_links(scene.now), []);
+    assert_eq!(saturated_links(&scene.peers, scene.now), []);
 }

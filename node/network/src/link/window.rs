@@ -7,8 +7,7 @@
 //!
 //! A delay that the smallest window does not end has another cause, such as a busy processor, an
 //! upload or a longer route. Yielding to it would starve the link and help no vote. So it counts as
-//! part of the round trip from then on. Only links between validators conclude this quickly: if the
-//! many links of followers did, they would take each other's queues for foreign ones.
+//! part of the round trip from then on.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -16,39 +15,34 @@ use std::{collections::VecDeque, time::Duration};
 const QUEUE_TARGET: Duration = Duration::from_millis(50);
 const BYTES_AT_FIRST: u64 = 16 << 10;
 /// Smaller pieces would consist mostly of headers.
-pub(super) const BYTES_MIN: u64 = 4 << 10;
+pub const BYTES_MIN: u64 = 4 << 10;
 /// Enough for 20 MB/s between continents.
 const BYTES_MAX: u64 = 2 << 20;
 /// Added in each round trip, so that links that share a bottleneck converge on equal windows.
 const FAIRNESS_BYTES: f64 = 256.0;
-/// A probe or its acknowledgement may be lost, so another one follows after this time.
+/// A probe or its acknowledgement may be lost, so another one follows after this time. The time
+/// grows up to fourfold while no acknowledgement arrives.
 const PROBE_AGAIN_AFTER: Duration = Duration::from_secs(1);
-/// The time grows up to this while no acknowledgement arrives.
-const PROBE_AGAIN_AFTER_MAX: Duration = Duration::from_secs(4);
-/// A peer that acknowledges nothing for this time no longer sets the pace.
-const SILENT_AFTER: Duration = Duration::from_secs(3);
 /// Unacknowledged probes that are remembered. A window has about four.
 const PROBES_MAX: usize = 64;
 /// How often the window and the shortest round trip are checked against what has happened since.
-const REVIEW_EVERY: Duration = Duration::from_secs(2);
-/// A long delay at the smallest window is accepted after this time, and three round trips.
-const FOREIGN_DELAY_AFTER: Duration = Duration::from_millis(600);
+const REVIEW_EVERY: Duration = Duration::from_secs(1);
 /// The weight of earlier probes in the measured rate, for each new one.
 const RATE_MEMORY: f64 = 15.0 / 16.0;
 
 #[derive(Clone, Copy, Debug)]
-struct Probe {
+pub struct Probe {
     number: u64,
-    at: Duration,
+    pub at: Duration,
     /// The bytes that were sent before it, and how many of them were not acknowledged then.
     sent: u64,
     in_flight: u64,
     /// The caller's offset when it was sent.
-    offset: u64,
+    pub offset: u64,
 }
 
 /// What has happened since the last review.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Period {
     began: Duration,
     in_flight_max: u64,
@@ -56,19 +50,8 @@ struct Period {
     round_trip_min: Option<Duration>,
 }
 
-impl Period {
-    const fn beginning(now: Duration) -> Self {
-        Self {
-            began: now,
-            in_flight_max: 0,
-            window_max: 0,
-            round_trip_min: None,
-        }
-    }
-}
-
 #[derive(Debug)]
-pub(super) struct Window {
+pub struct Window {
     bytes: u64,
     /// Totals since the stream was opened.
     sent: u64,
@@ -81,9 +64,6 @@ pub(super) struct Window {
     base: Option<Duration>,
     /// When the window last held data back.
     limited_at: Option<Duration>,
-    pub is_between_validators: bool,
-    /// Since when the smallest window has had a long delay, and its shortest round trip.
-    delayed: Option<(Duration, Duration)>,
     /// Whether the window doubles in each round trip, until it causes a queue.
     is_recovering: bool,
     period: Period,
@@ -92,8 +72,8 @@ pub(super) struct Window {
     queued_seconds: f64,
 }
 
-impl Window {
-    pub(super) const fn new(now: Duration) -> Self {
+impl Default for Window {
+    fn default() -> Self {
         Self {
             bytes: BYTES_AT_FIRST,
             sent: 0,
@@ -103,16 +83,16 @@ impl Window {
             waits_since: None,
             base: None,
             limited_at: None,
-            is_between_validators: false,
-            delayed: None,
             is_recovering: false,
-            period: Period::beginning(now),
+            period: Period::default(),
             queued_bytes: 0.0,
             queued_seconds: 0.0,
         }
     }
+}
 
-    pub(super) const fn bytes(&self) -> u64 {
+impl Window {
+    pub const fn bytes(&self) -> u64 {
         self.bytes
     }
 
@@ -120,44 +100,48 @@ impl Window {
         self.sent - self.acknowledged
     }
 
-    /// Whether more may be sent. Call this only if there is more. `shared` are the unacknowledged
-    /// bytes of all links that share one window, or 0.
-    pub(super) fn admits_more(&mut self, shared: u64, now: Duration) -> bool {
-        let is_open = self.in_flight().max(shared) < self.bytes;
+    /// Whether more may be sent. Call this only if there is more. `reserved` bytes are about to be
+    /// sent, and `shared` are the unacknowledged bytes of all links that share one window, or 0.
+    pub fn admits_more(&mut self, reserved: u64, shared: u64, now: Duration) -> bool {
+        let is_open = shared.max(self.in_flight() + reserved) < self.bytes;
         if !is_open {
             self.limited_at = Some(now);
         }
         is_open
     }
 
-    pub(super) fn record_sent(&mut self, bytes: u64) {
+    pub fn record_sent(&mut self, bytes: u64) {
         self.sent += bytes;
         self.period.in_flight_max = self.period.in_flight_max.max(self.in_flight());
     }
 
     /// The bytes from one probe to the next, which is also a good size for a piece.
-    pub(super) fn step_bytes(&self) -> u64 {
+    pub fn step_bytes(&self) -> u64 {
         (self.bytes / 4).clamp(BYTES_MIN / 2, 64 << 10)
     }
 
-    pub(super) fn needs_probe(&self, now: Duration) -> bool {
+    pub fn needs_probe(&self, now: Duration) -> bool {
         self.sent - self.probed >= self.step_bytes()
-            || match self.next_probe() {
-                Some(due) => now >= due,
-                None => self.base.is_none(),
-            }
+            || self.next_probe().is_some_and(|due| now >= due)
+    }
+
+    pub const fn waits_since(&self) -> Option<Duration> {
+        self.waits_since
     }
 
     /// When [`Self::needs_probe`] becomes true if nothing else happens.
-    pub(super) fn next_probe(&self) -> Option<Duration> {
+    pub fn next_probe(&self) -> Option<Duration> {
         let last = self.probes.back()?.at;
         let waited = last.saturating_sub(self.waits_since.unwrap_or(last));
-        Some(last + (2 * waited).clamp(PROBE_AGAIN_AFTER, PROBE_AGAIN_AFTER_MAX))
+        Some(last + (2 * waited).clamp(PROBE_AGAIN_AFTER, 4 * PROBE_AGAIN_AFTER))
     }
 
-    pub(super) fn record_probe(&mut self, number: u64, offset: u64, now: Duration) {
+    pub fn record_probe(&mut self, number: u64, offset: u64, now: Duration) {
         if self.probes.len() == PROBES_MAX {
             self.probes.pop_front();
+        }
+        if self.in_flight() >= self.bytes {
+            self.limited_at = Some(now);
         }
         self.probed = self.sent;
         self.waits_since.get_or_insert(now);
@@ -170,16 +154,11 @@ impl Window {
         });
     }
 
-    /// Returns the offset that was recorded with the probe, if it was awaited.
+    /// Returns the probe, if it was awaited.
     ///
     /// A link that is behind the others accepts twice the delay. If they share its bottleneck, they
     /// then yield to it until it has caught up.
-    pub(super) fn acknowledge(
-        &mut self,
-        number: u64,
-        is_behind: bool,
-        now: Duration,
-    ) -> Option<u64> {
+    pub fn acknowledge(&mut self, number: u64, is_behind: bool, now: Duration) -> Option<Probe> {
         let index = self
             .probes
             .iter()
@@ -189,9 +168,6 @@ impl Window {
         let arrived = probe.sent - std::mem::replace(&mut self.acknowledged, probe.sent);
 
         let round_trip = now.saturating_sub(probe.at);
-        if self.is_between_validators {
-            self.watch_for_foreign_delay(round_trip, now);
-        }
         let base = self.base.map_or(round_trip, |base| base.min(round_trip));
         self.base = Some(base);
         self.queued_bytes = self.queued_bytes * RATE_MEMORY + probe.in_flight as f64;
@@ -207,24 +183,7 @@ impl Window {
         self.period.window_max = self.period.window_max.max(self.bytes);
         let shortest = self.period.round_trip_min.get_or_insert(round_trip);
         *shortest = round_trip.min(*shortest);
-        Some(probe.offset)
-    }
-
-    fn watch_for_foreign_delay(&mut self, round_trip: Duration, now: Duration) {
-        let is_long = self
-            .base
-            .is_some_and(|base| round_trip > base + 2 * QUEUE_TARGET);
-        if !is_long || self.bytes >= BYTES_MIN * 3 / 2 {
-            self.delayed = None;
-            return;
-        }
-        let (since, shortest) = self.delayed.get_or_insert((now, round_trip));
-        *shortest = round_trip.min(*shortest);
-        if now >= *since + FOREIGN_DELAY_AFTER.max(3 * *shortest) {
-            self.base = Some(*shortest);
-            self.delayed = None;
-            self.is_recovering = true;
-        }
+        Some(probe)
     }
 
     /// Changes the window so that it is multiplied by `factor` when all of it has arrived.
@@ -236,38 +195,34 @@ impl Window {
         self.bytes = (scaled as u64).clamp(BYTES_MIN, BYTES_MAX);
     }
 
-    pub(super) fn review(&mut self, now: Duration) {
+    pub fn review(&mut self, now: Duration) {
         if now < self.period.began + REVIEW_EVERY {
             return;
         }
-        let ended = std::mem::replace(&mut self.period, Period::beginning(now));
+        let ended = std::mem::take(&mut self.period);
+        self.period.began = now;
         // The link may have become slower since a window was last used.
         if ended.in_flight_max < self.bytes / 4 {
             self.bytes = (self.bytes / 2).max(BYTES_AT_FIRST);
         }
-        // A short delay is accepted later than a long one, because a node's own links can cause it.
         if ended.window_max < BYTES_MIN * 5 / 4 && ended.round_trip_min.is_some() {
             self.base = ended.round_trip_min;
+            self.is_recovering = true;
         }
     }
 
     /// The unacknowledged bytes before the last probe. Later ones stay so while the link is idle.
-    pub(super) const fn probed_in_flight(&self) -> u64 {
+    pub const fn probed_in_flight(&self) -> u64 {
         self.probed - self.acknowledged
     }
 
-    pub(super) const fn has_unprobed_bytes(&self) -> bool {
+    pub const fn has_unprobed_bytes(&self) -> bool {
         self.sent > self.probed
-    }
-
-    pub(super) fn is_silent(&self, now: Duration) -> bool {
-        self.waits_since
-            .is_some_and(|since| now >= since + SILENT_AFTER)
     }
 
     /// The bytes that the link's queue passes in a second. It is far too high while nothing queues.
     #[expect(clippy::cast_possible_truncation, reason = "the cast saturates")]
-    pub(super) fn rate(&self, now: Duration) -> u64 {
+    pub fn rate(&self, now: Duration) -> u64 {
         // An acknowledgement that is overdue counts before it arrives.
         let waited = now.saturating_sub(self.waits_since.unwrap_or(now));
         let overdue = waited.saturating_sub(self.base.unwrap_or_default() + QUEUE_TARGET);
@@ -286,7 +241,7 @@ mod tests {
         let (before, end) = (window.sent, *now + Duration::from_secs(3));
         while *now < end {
             window.review(*now);
-            while window.admits_more(0, *now) {
+            while window.admits_more(0, 0, *now) {
                 window.record_sent(window.step_bytes());
             }
             let number = window.sent;
@@ -299,12 +254,11 @@ mod tests {
 
     #[test]
     fn a_window_does_not_yield_to_a_delay_that_it_does_not_cause() {
-        let mut now = Duration::from_millis(1);
-        let mut window = Window::new(Duration::ZERO);
-        window.is_between_validators = true;
+        let (mut window, mut now) = (Window::default(), Duration::from_millis(1));
         window.record_probe(0, 0, Duration::ZERO);
         window.acknowledge(0, false, now);
+        send(&mut window, &mut now, Duration::from_millis(200));
         let sent = send(&mut window, &mut now, Duration::from_millis(200));
-        assert!(sent > 1 << 20, "{sent}");
+        assert!(sent > 10 << 20, "{sent}");
     }
 }

@@ -3,27 +3,28 @@
 
 use std::time::Duration;
 
-const REPEAT_EVERY: Duration = Duration::from_secs(1);
-const EXPIRES_AFTER: Duration = Duration::from_secs(5);
+pub const REPEAT_EVERY: Duration = Duration::from_secs(1);
+/// What a peer has said of its links is valid for this long, unless it is repeated.
+pub const EXPIRES_AFTER: Duration = Duration::from_secs(5);
 
 /// One side's record of a flag.
 #[derive(Debug, Default)]
-pub(super) struct Flag {
+pub struct Flag {
     /// When a notice last said that it is set. `None` while it is clear.
     set_at: Option<Duration>,
 }
 
 impl Flag {
-    pub(super) const fn is_set(&self) -> bool {
+    pub const fn is_set(&self) -> bool {
         self.set_at.is_some()
     }
 
-    pub(super) fn record(&mut self, is_set: bool, now: Duration) {
+    pub fn record(&mut self, is_set: bool, now: Duration) {
         self.set_at = is_set.then_some(now);
     }
 
     /// For the sender: whether a notice with this value is due. If so, it counts as sent.
-    pub(super) fn take_notice(&mut self, is_set: bool, now: Duration) -> bool {
+    pub fn take_notice(&mut self, is_set: bool, now: Duration) -> bool {
         let is_due = match self.set_at {
             Some(at) => !is_set || now >= at + REPEAT_EVERY,
             None => is_set,
@@ -35,7 +36,7 @@ impl Flag {
     }
 
     /// For the receiver.
-    pub(super) fn expire(&mut self, now: Duration) {
+    pub fn expire(&mut self, now: Duration) {
         self.set_at.take_if(|at| now >= *at + EXPIRES_AFTER);
     }
 }

@@ -1,0 +1,603 @@
+//! Sends answers and the items of feeds to one peer, as its window allows. Items go oldest first,
+//! and piece by piece.
+
+mod flag;
+mod log;
+mod window;
+
+pub use flag::REPEAT_EVERY;
+pub use log::{FeedLog, LogItem, SealedEnvelope};
+pub use window::BYTES_MIN as WINDOW_BYTES_MIN;
+
+use crate::{
+    feed::{FeedId, FeedPosition},
+    packet::Packet,
+};
+use flag::{EXPIRES_AFTER, Flag};
+use ledger::{hash::Address, keys::PublicKey};
+use log::LogEntry;
+use replica::message::GossipNotice;
+use std::{
+    collections::{BTreeMap, VecDeque},
+    ops::Range,
+    sync::Arc,
+    time::Duration,
+};
+use window::Window;
+
+/// A link has a backlog once data has waited this long, and until none has for the second time.
+const BACKLOG_AFTER: Duration = Duration::from_millis(40);
+const BACKLOG_ENDS_AFTER: Duration = Duration::from_secs(1);
+/// The least size of an answer while others need the uplink, too. It takes 130 ms at 2 Mbit/s. A
+/// larger first block is sent whole.
+pub const ANSWER_BYTES: u64 = 32 << 10;
+/// A link occupies the shared window at most this long, so that a slow peer cannot block the others.
+const SHARED_FOR_MAX: Duration = Duration::from_millis(300);
+
+/// How much of this node's uplink a peer may use.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LinkPriority {
+    /// The peer is a validator, or leads to one. It sets the pace.
+    Validator,
+    /// The peer has a window of its own, but nothing waits for it.
+    Slot,
+    /// All such peers share one window, and get nothing while validators wait.
+    #[default]
+    Spare,
+}
+
+/// How a peer gets a feed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FeedShare {
+    pub priority: LinkPriority,
+    /// Whether the peer should look for another source.
+    pub is_full: bool,
+    /// Where a new subscription begins. `None`: at the next item.
+    pub after: Option<FeedPosition>,
+}
+
+/// Something to send to one peer on its direct stream, in order.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Transmission {
+    Piece {
+        number: u64,
+        envelope: Arc<[u8]>,
+        range: Range<usize>,
+        /// Whether another node has sealed the envelope.
+        is_relayed: bool,
+    },
+    /// The peer acknowledges this number when it arrives.
+    Probe(u64),
+    Packet(Arc<Packet>),
+}
+
+/// What all links share while they send.
+pub struct SendContext<'a> {
+    pub logs: &'a BTreeMap<FeedId, FeedLog>,
+    pub own_feed: FeedId,
+    pub credit: u64,
+    /// The unacknowledged bytes of all links without a slot. `None` if they may send nothing.
+    pub spare_in_flight: Option<u64>,
+    /// Whether the uplink has room for an answer of any size.
+    pub is_idle: bool,
+    pub probes: &'a mut u64,
+    pub out: &'a mut Vec<(PublicKey, Transmission)>,
+    /// The tickets of the answers whose turn has come, and how many bytes each should have.
+    pub turns: &'a mut Vec<(u64, u64)>,
+    pub now: Duration,
+}
+
+/// The peer at the other end of a link.
+pub struct Receiver {
+    pub key: PublicKey,
+    pub address: Address,
+    pub is_validator: bool,
+    /// Whether transactions that this node has adopted from it wait, here or further upstream.
+    pub has_waiting_transactions: bool,
+}
+
+/// A request of the peer that this node has not answered completely yet.
+#[derive(Debug)]
+struct OpenAnswer {
+    is_for_joining: bool,
+    has_turn: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct PathCapacity {
+    /// The offset up to which a path can use a feed.
+    pub credit: u64,
+    pub bytes_per_second: u64,
+}
+
+impl PathCapacity {
+    const UNLIMITED: Self = Self {
+        credit: u64::MAX,
+        bytes_per_second: u64::MAX,
+    };
+}
+
+/// How far a link is in one feed.
+#[derive(Debug)]
+struct FeedCursor {
+    priority: LinkPriority,
+    /// The index of the first item that is not completely sent.
+    next: u64,
+    /// What the peer can relay of the feed, and when it said so.
+    beyond: Option<(PathCapacity, Duration)>,
+}
+
+#[derive(Debug, Default)]
+pub struct PacedLink {
+    /// The highest priority of its feeds.
+    pub priority: LinkPriority,
+    pub window: Window,
+    cursors: BTreeMap<FeedId, FeedCursor>,
+    /// The number of the envelope that is partly sent, and how many of its bytes are.
+    partial: Option<(u64, usize)>,
+    /// The offset in this node's own feed that the peer has acknowledged.
+    acknowledged: u64,
+    /// Whether a probe is to be sent in any case.
+    pub wants_probe: bool,
+    /// Until when its bytes occupy the shared window.
+    shares_until: Duration,
+    /// By their tickets.
+    answers: BTreeMap<u64, OpenAnswer>,
+    /// Envelopes that the peer has asked for. They go first.
+    requested: VecDeque<SealedEnvelope>,
+    /// Whether the peer may ask for transactions, which it may once for each announcement.
+    pub may_ask: bool,
+    pub announced_at: Duration,
+    next_announcement: Duration,
+    /// The peer is catching up, and wants no envelopes.
+    pub paused: Flag,
+    /// Whether this node has asked the peer for the same.
+    pub asked_to_pause: Flag,
+    /// Whether the peer has said that transactions for this node wait there.
+    pub peer_backlog: Flag,
+    /// Whether this node has said the same to the peer.
+    told_backlog: Flag,
+    waiting_since: Option<Duration>,
+    /// When the present backlog began, and when data last waited in it.
+    backlog: Option<(Duration, Duration)>,
+}
+
+impl PacedLink {
+    /// Replaces the feeds. Announcements tell the peer what it has missed of a new one.
+    pub fn set_shares(
+        &mut self,
+        shares: &BTreeMap<FeedId, FeedShare>,
+        logs: &mut BTreeMap<FeedId, FeedLog>,
+        own_feed: FeedId,
+    ) {
+        self.cursors.retain(|feed, _| shares.contains_key(feed));
+        for (feed, share) in shares {
+            let cursor = self.cursors.entry(*feed).or_insert_with(|| {
+                let log = logs.entry(*feed).or_default();
+                let next = share
+                    .after
+                    .map_or(log.next_index(), |at| log.index_after(at));
+                if *feed == own_feed {
+                    self.acknowledged = log.offset_of(next);
+                }
+                FeedCursor {
+                    priority: share.priority,
+                    next,
+                    beyond: None,
+                }
+            });
+            cursor.priority = share.priority;
+        }
+        let priorities = shares.values().map(|share| share.priority);
+        self.priority = priorities.min().unwrap_or_default();
+    }
+
+    pub fn forget(&mut self, feeds: &[FeedId]) {
+        self.cursors.retain(|feed, _| !feeds.contains(feed));
+    }
+
+    pub fn priority_of(&self, feed: &FeedId) -> Option<LinkPriority> {
+        Some(self.cursors.get(feed)?.priority)
+    }
+
+    /// The offset up to which this link can use the node's own envelopes: one window on its way,
+    /// and one that keeps the link busy while the replica executes a block.
+    pub const fn credit(&self) -> u64 {
+        self.acknowledged + 2 * self.window.bytes()
+    }
+
+    /// What this link and those beyond the peer can take of a feed that this node relays.
+    pub fn relay_capacity(&self, feed: &FeedId, log: &FeedLog, now: Duration) -> PathCapacity {
+        let next = self.cursors.get(feed).map_or(0, |cursor| cursor.next);
+        let beyond = self.beyond(feed, now);
+        PathCapacity {
+            credit: beyond.credit.min(log.offset_of(next) + self.window.bytes()),
+            bytes_per_second: beyond.bytes_per_second.min(self.window.rate(now)),
+        }
+    }
+
+    /// What the links beyond the peer can take of a feed. It is unlimited unless the peer says so.
+    pub fn beyond(&self, feed: &FeedId, now: Duration) -> PathCapacity {
+        let told = self.cursors.get(feed).and_then(|cursor| cursor.beyond);
+        let valid = told.filter(|(_, at)| now < *at + EXPIRES_AFTER);
+        valid.map_or(PathCapacity::UNLIMITED, |(capacity, _)| capacity)
+    }
+
+    pub fn set_beyond(&mut self, feed: &FeedId, capacity: PathCapacity, now: Duration) {
+        if let Some(cursor) = self.cursors.get_mut(feed) {
+            cursor.beyond = Some((capacity, now));
+        }
+    }
+
+    /// Whether more than two windows wait for this link. Its own feed counts up to `credit`.
+    pub fn is_behind(
+        &self,
+        logs: &BTreeMap<FeedId, FeedLog>,
+        own_feed: FeedId,
+        credit: u64,
+    ) -> bool {
+        let mut waiting = 0;
+        for (feed, cursor) in &self.cursors {
+            let Some(log) = logs.get(feed).filter(|_| cursor.priority == self.priority) else {
+                continue;
+            };
+            waiting += if *feed == own_feed {
+                let sent = self.acknowledged + self.window.bytes();
+                log.end().min(credit).saturating_sub(sent)
+            } else {
+                log.end() - log.offset_of(cursor.next)
+            };
+        }
+        waiting > 2 * self.window.bytes()
+    }
+
+    pub fn is_ready_for_announcement(&self) -> bool {
+        !self.paused.is_set() && self.requested.is_empty()
+    }
+
+    pub fn backlog_since(&self) -> Option<Duration> {
+        self.backlog.map(|(began, _)| began)
+    }
+
+    /// How long data has kept waiting in the present backlog.
+    pub fn backlog_length(&self) -> Option<Duration> {
+        self.backlog.map(|(began, last)| last - began)
+    }
+
+    /// Returns when the probe was sent, if it was awaited.
+    pub fn acknowledge(&mut self, probe: u64, is_behind: bool, now: Duration) -> Option<Duration> {
+        let probe = self.window.acknowledge(probe, is_behind, now)?;
+        self.acknowledged = self.acknowledged.max(probe.offset);
+        Some(probe.at)
+    }
+
+    pub fn queue_answer(&mut self, ticket: u64, is_for_joining: bool) {
+        let answer = OpenAnswer {
+            is_for_joining,
+            has_turn: false,
+        };
+        self.answers.insert(ticket, answer);
+    }
+
+    pub fn end_answer(&mut self, ticket: u64, bytes: u64) {
+        if self.answers.remove(&ticket).is_some() && bytes > 0 {
+            self.window.record_sent(bytes);
+        }
+    }
+
+    /// Answers travel on streams of their own, so they outlive a direct stream.
+    pub fn take_over_answers(&mut self, earlier: Self) {
+        self.answers = earlier.answers;
+    }
+
+    pub fn has_open_answer(&self) -> bool {
+        !self.answers.is_empty()
+    }
+
+    /// An answer's size is known only when it is sent, so its turn reserves the usual size.
+    fn reserved_bytes(&self) -> u64 {
+        let with_turn = self.answers.values().filter(|answer| answer.has_turn);
+        ANSWER_BYTES * with_turn.count() as u64
+    }
+
+    /// Answers use the link's own window if envelopes do, so that the peer costs one share of the
+    /// uplink in any case. So do those to a joining node, or it might never catch up with a loaded chain.
+    fn answers_share_window(&self) -> bool {
+        let has_slot = |(feed, cursor): (&FeedId, &FeedCursor)| {
+            *feed != FeedId::Blocks && cursor.priority != LinkPriority::Spare
+        };
+        !self.cursors.iter().any(has_slot)
+            && !self.answers.values().any(|answer| answer.is_for_joining)
+    }
+
+    /// The bytes with which this link occupies the shared window.
+    pub fn shared_bytes(&self, now: Duration) -> u64 {
+        if now < self.shares_until {
+            self.window.probed_in_flight() + self.reserved_bytes()
+        } else {
+            0
+        }
+    }
+
+    /// Handles a notice of the peer. Returns whether the replica must answer it.
+    pub fn receive(&mut self, notice: &GossipNotice, now: Duration) -> bool {
+        match notice {
+            GossipNotice::Pause(is_paused) => self.paused.record(*is_paused, now),
+            GossipNotice::Backlog(has_backlog) => self.peer_backlog.record(*has_backlog, now),
+            // Each one takes the replica's time. An honest peer sends half as many.
+            GossipNotice::Have(_) if now < self.next_announcement => {}
+            GossipNotice::Have(_) => {
+                self.next_announcement = now + REPEAT_EVERY;
+                return true;
+            }
+            GossipNotice::Want(_) => return std::mem::take(&mut self.may_ask),
+        }
+        false
+    }
+
+    pub fn send_first(&mut self, envelope: SealedEnvelope) {
+        self.requested.push_back(envelope);
+    }
+
+    pub fn notice(&mut self, notice: GossipNotice) -> Transmission {
+        self.window.record_sent(size_of_val(notice.ids()) as u64);
+        Transmission::Packet(Packet::Notice(notice).into())
+    }
+
+    pub fn next_tick(&self) -> Option<Duration> {
+        let backlog_ends = self.backlog.map(|(_, last)| last + BACKLOG_ENDS_AFTER);
+        backlog_ends
+            .into_iter()
+            .chain(self.window.next_probe())
+            .min()
+    }
+
+    /// Sends what the window allows.
+    pub fn send(&mut self, receiver: &Receiver, context: &mut SendContext<'_>) {
+        let now = context.now;
+        self.window.review(now);
+        self.paused.expire(now);
+        self.peer_backlog.expire(now);
+        self.skip_lost(context);
+        self.give_turns(context);
+        loop {
+            self.skip_known(receiver, context);
+            let wants_probe = std::mem::take(&mut self.wants_probe);
+            if wants_probe || self.window.needs_probe(now) || self.blocks_shared_window(context) {
+                *context.probes += 1;
+                let offset = self.own_offset(context);
+                self.window.record_probe(*context.probes, offset, now);
+                let probe = Transmission::Probe(*context.probes);
+                context.out.push((receiver.key, probe));
+            }
+            if !self.send_next(receiver, context) {
+                break;
+            }
+        }
+        let is_waiting = self
+            .waiting(context.logs)
+            .any(|(_, priority, _)| priority == self.priority);
+        self.watch_backlog(is_waiting, now);
+        let has_backlog = self.backlog.is_some() || receiver.has_waiting_transactions;
+        if self.told_backlog.take_notice(has_backlog, now) {
+            let notice = self.notice(GossipNotice::Backlog(has_backlog));
+            context.out.push((receiver.key, notice));
+        }
+    }
+
+    /// Answers go before the feeds, because the peer cannot continue without them.
+    fn give_turns(&mut self, context: &mut SendContext<'_>) {
+        let waiting = self.answers.iter().filter(|(_, answer)| !answer.has_turn);
+        for ticket in Vec::from_iter(waiting.map(|(ticket, _)| *ticket)) {
+            if !self.admit(ANSWER_BYTES, self.answers_share_window(), context) {
+                break;
+            }
+            self.answers
+                .entry(ticket)
+                .and_modify(|answer| answer.has_turn = true);
+            let bytes_max = if context.is_idle {
+                u64::MAX
+            } else {
+                ANSWER_BYTES.max(self.window.bytes())
+            };
+            context.turns.push((ticket, bytes_max));
+        }
+    }
+
+    /// Whether other links may have to wait for bytes that no probe follows.
+    fn blocks_shared_window(&self, context: &SendContext<'_>) -> bool {
+        context.now < self.shares_until
+            && self.window.has_unprobed_bytes()
+            && context.spare_in_flight >= Some(self.window.bytes() / 2)
+    }
+
+    /// Skips the items that have left their log, or all of them during a pause.
+    fn skip_lost(&mut self, context: &SendContext<'_>) {
+        for (feed, cursor) in &mut self.cursors {
+            let Some(log) = context.logs.get(feed) else {
+                continue;
+            };
+            let first = if self.paused.is_set() {
+                log.next_index()
+            } else {
+                log.first_index()
+            };
+            if cursor.next < first {
+                cursor.next = first;
+                if *feed == context.own_feed {
+                    self.acknowledged = log.offset_of(first);
+                }
+            }
+        }
+    }
+
+    /// Skips what a validator has got from a follower itself. It only learns the position, with
+    /// which it tells its own followers what to wait for.
+    fn skip_known(&mut self, receiver: &Receiver, context: &mut SendContext<'_>) {
+        let feed = context.own_feed;
+        let cursor = self
+            .cursors
+            .get_mut(&feed)
+            .filter(|_| receiver.is_validator);
+        let Some((cursor, log)) = cursor.zip(context.logs.get(&feed)) else {
+            return;
+        };
+        let mut skipped = None;
+        while let Some(entry) = log.get(cursor.next)
+            && let Some(follower) = &entry.sent_by
+            && !follower.unreached.contains(&receiver.address)
+        {
+            cursor.next += 1;
+            skipped = Some(entry.position);
+        }
+        if let Some(position) = skipped {
+            let packet = Packet::Positions([(feed, position)].into());
+            context
+                .out
+                .push((receiver.key, Transmission::Packet(packet.into())));
+        }
+    }
+
+    /// The offset up to which this node's own feed is sent.
+    fn own_offset(&self, context: &SendContext<'_>) -> u64 {
+        let cursor = self.cursors.get(&context.own_feed);
+        let Some((cursor, log)) = cursor.zip(context.logs.get(&context.own_feed)) else {
+            return 0;
+        };
+        match log.get(cursor.next) {
+            Some(entry) => entry
+                .end
+                .min(entry.start + self.sent_of(entry.number()) as u64),
+            None => log.end(),
+        }
+    }
+
+    fn sent_of(&self, number: u64) -> usize {
+        let partial = self.partial.filter(|(partial, _)| *partial == number);
+        partial.map_or(0, |(_, sent)| sent)
+    }
+
+    /// The next item of each feed that has one.
+    fn waiting<'l>(
+        &self,
+        logs: &'l BTreeMap<FeedId, FeedLog>,
+    ) -> impl Iterator<Item = (FeedId, LinkPriority, &'l LogEntry)> {
+        self.cursors.iter().filter_map(|(feed, cursor)| {
+            Some((*feed, cursor.priority, logs.get(feed)?.get(cursor.next)?))
+        })
+    }
+
+    /// Returns whether there was something that may be sent.
+    fn send_next(&mut self, receiver: &Receiver, context: &mut SendContext<'_>) -> bool {
+        let may_send =
+            |priority| priority != LinkPriority::Spare || context.spare_in_flight.is_some();
+        // The pieces of two envelopes never alternate.
+        let next = self
+            .waiting(context.logs)
+            .filter(|(_, priority, _)| may_send(*priority))
+            .min_by_key(|(.., entry)| (self.sent_of(entry.number()) == 0, entry.number()));
+        let has_begun = next.is_some_and(|(.., entry)| self.sent_of(entry.number()) > 0);
+        if let Some(envelope) = self.requested.front().filter(|_| !has_begun).cloned() {
+            let range = self.next_piece(&envelope);
+            if !self.admit_and_count(range.len() as u64, context) {
+                return false;
+            }
+            if range.end == envelope.bytes.len() {
+                self.requested.pop_front();
+            }
+            let piece = self.piece(&envelope, range, false);
+            context.out.push((receiver.key, piece));
+            return true;
+        }
+        let Some((feed, _, entry)) = next else {
+            return false;
+        };
+        let is_own = feed == context.own_feed;
+        let transmission = match &entry.item {
+            LogItem::Envelope(envelope) => {
+                let range = self.next_piece(envelope);
+                // A fast peer would propose the transactions long before a quorum has them.
+                let is_early = is_own
+                    && receiver.is_validator
+                    && entry.end > context.credit
+                    && range.end == envelope.bytes.len();
+                if is_early || !self.admit_and_count(range.len() as u64, context) {
+                    return false;
+                }
+                self.piece(envelope, range, !is_own)
+            }
+            LogItem::Block { packet, .. } => {
+                if !self.admit_and_count(entry.end - entry.start, context) {
+                    return false;
+                }
+                Transmission::Packet(Arc::clone(packet))
+            }
+        };
+        context.out.push((receiver.key, transmission));
+        let is_complete = self.sent_of(entry.number()) == 0;
+        if let Some(cursor) = self.cursors.get_mut(&feed) {
+            cursor.next += u64::from(is_complete);
+        }
+        true
+    }
+
+    fn next_piece(&self, envelope: &SealedEnvelope) -> Range<usize> {
+        let from = self.sent_of(envelope.number);
+        let step = usize::try_from(self.window.step_bytes()).unwrap_or(usize::MAX);
+        if envelope.bytes.len() - from <= step + step / 2 {
+            from..envelope.bytes.len()
+        } else {
+            from..from + step
+        }
+    }
+
+    fn piece(
+        &mut self,
+        envelope: &SealedEnvelope,
+        range: Range<usize>,
+        is_relayed: bool,
+    ) -> Transmission {
+        self.partial = (range.end < envelope.bytes.len()).then_some((envelope.number, range.end));
+        Transmission::Piece {
+            number: envelope.number,
+            envelope: Arc::clone(&envelope.bytes),
+            range,
+            is_relayed,
+        }
+    }
+
+    /// Whether the window has room. If it is the shared one, the bytes then occupy it.
+    fn admit(&mut self, bytes: u64, is_shared: bool, context: &mut SendContext<'_>) -> bool {
+        let shared = match &mut context.spare_in_flight {
+            _ if !is_shared => &mut 0,
+            Some(shared) => shared,
+            None => return false,
+        };
+        let is_open = self
+            .window
+            .admits_more(self.reserved_bytes(), *shared, context.now);
+        if is_open && is_shared {
+            *shared += bytes;
+            self.shares_until = context.now + SHARED_FOR_MAX;
+        }
+        is_open
+    }
+
+    fn admit_and_count(&mut self, bytes: u64, context: &mut SendContext<'_>) -> bool {
+        let is_admitted = self.admit(bytes, self.priority == LinkPriority::Spare, context);
+        if is_admitted {
+            self.window.record_sent(bytes);
+        }
+        is_admitted
+    }
+
+    fn watch_backlog(&mut self, is_waiting: bool, now: Duration) {
+        self.waiting_since = is_waiting.then(|| self.waiting_since.unwrap_or(now));
+        self.backlog = match (self.backlog, self.waiting_since) {
+            (Some((began, _)), Some(_)) => Some((began, now)),
+            (Some((_, last)), None) if now >= last + BACKLOG_ENDS_AFTER => None,
+            (None, Some(since)) if now >= since + BACKLOG_AFTER => Some((since, now)),
+            (unchanged, _) => unchanged,
+        };
+    }
+}

@@ -1,0 +1,231 @@
+//! Judges whether each peer responds. All parts of the core read this one judgement.
+//!
+//! - A peer *owes* an acknowledgement for each probe. Probes follow bulk data. They also go to the
+//!   peers that this node relies on, if those stay quiet while transactions or votes are in motion.
+//!   So an idle chain needs none.
+//! - A peer that owes one, and has sent nothing for half its timeout, is *late*. All other peers are then probed, which
+//!   shows who could replace it.
+//! - It is *silent* when the timeout is over, and another peer has acknowledged a probe that was sent
+//!   after it became late. So a node that is itself frozen, overloaded or cut off blames nobody.
+//! - Its next acknowledgement ends the silence. It gets new roles once it has had time to catch up.
+//!
+//! # Trust
+//! A peer can acknowledge probes and still withhold a feed. The relay then *suspects* it for a while.
+
+use super::{Peer, Peers};
+use ledger::keys::PublicKey;
+use std::time::Duration;
+
+/// How long a peer that this node relies on may stay quiet before it is probed.
+const QUIET_MAX: Duration = Duration::from_millis(100);
+/// A peer's timeout is this, for a busy processor, and three of its round trips.
+const TIMEOUT_MIN: Duration = Duration::from_millis(300);
+/// Assumed until the first acknowledgement, as in RFC 6298.
+const ROUND_TRIP_AT_FIRST: Duration = Duration::from_secs(1);
+/// A peer that has been silent has a backlog, and may learn only then that it is behind.
+const CATCHES_UP_WITHIN: Duration = Duration::from_secs(3);
+const SUSPECTED_FOR: Duration = Duration::from_secs(30);
+/// A node whose inputs wait longer than this is overloaded.
+pub const OWN_DELAY_MAX: Duration = Duration::from_millis(500);
+
+/// How fit a peer is for a role. The better ones come first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Standing {
+    #[default]
+    Responsive,
+    /// It keeps its roles, but gets no new one.
+    Late,
+    /// With the time at which it has last withheld something.
+    Suspected(Duration),
+    Silent,
+}
+
+impl Standing {
+    /// The standing of a peer for a role that it has already.
+    pub const fn as_incumbent(self) -> Self {
+        match self {
+            Self::Late => Self::Responsive,
+            other => other,
+        }
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Liveness {
+    heard_at: Duration,
+    /// Smoothed, and with the time in queues.
+    round_trip: Option<Duration>,
+    measured_at: Duration,
+    /// What its acknowledgements show.
+    standing: Standing,
+    suspected_at: Option<Duration>,
+    /// When its last silence ended, while that is recent.
+    returned_at: Option<Duration>,
+}
+
+impl Liveness {
+    fn timeout(&self) -> Duration {
+        TIMEOUT_MIN + 3 * self.round_trip.unwrap_or(ROUND_TRIP_AT_FIRST)
+    }
+
+    /// The estimate falls quickly and rises slowly, once in each round trip. Otherwise one freeze
+    /// would hide the next.
+    fn record_round_trip(&mut self, sent_at: Duration, now: Duration) {
+        if sent_at < self.measured_at {
+            return;
+        }
+        self.measured_at = now;
+        let sample = now.saturating_sub(sent_at).min(self.timeout());
+        self.round_trip = Some(match self.round_trip {
+            None => sample,
+            Some(known) if sample < known => (known + sample) / 2,
+            Some(known) => (7 * known + sample) / 8,
+        });
+    }
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Watch {
+    /// Since when the peers that this node relies on should have sent something.
+    expects_since: Option<Duration>,
+    /// When all peers were last probed.
+    surveyed_at: Duration,
+    /// When the newest probe was sent that any peer has acknowledged.
+    answered_up_to: Duration,
+    overloaded_at: Option<Duration>,
+    /// Whether a peer has gained or lost its fitness for roles.
+    has_changed: bool,
+}
+
+impl Peer {
+    pub fn standing(&self) -> Standing {
+        let suspected = self.liveness.suspected_at.map(Standing::Suspected);
+        let doubt = suspected.or(self.liveness.returned_at.map(|_| Standing::Late));
+        self.liveness.standing.max(doubt.unwrap_or_default())
+    }
+
+    pub fn is_silent(&self) -> bool {
+        self.liveness.standing == Standing::Silent
+    }
+
+    pub const fn heard_at(&self) -> Duration {
+        self.liveness.heard_at
+    }
+
+    pub const fn record_heard(&mut self, now: Duration) {
+        self.liveness.heard_at = now;
+    }
+
+    pub const fn suspect(&mut self, now: Duration) {
+        self.liveness.suspected_at = Some(now);
+    }
+
+    fn is_relied_on(&self) -> bool {
+        let mut signers = self
+            .votes
+            .requested
+            .iter()
+            .flat_map(|needs| needs.signers.keys());
+        self.feeds.is_relied_on || signers.any(|signer| *signer != self.address)
+    }
+
+    /// When it becomes late and when silent, unless it acknowledges a probe.
+    fn deadlines(&self) -> Option<(Duration, Duration)> {
+        let since = self
+            .liveness
+            .heard_at
+            .max(self.sender.window.waits_since()?);
+        let timeout = self.liveness.timeout();
+        Some((since + timeout / 2, since + timeout))
+    }
+}
+
+impl Peers {
+    /// Transactions or votes are in motion, or the chain is overdue.
+    pub fn expect_traffic(&mut self, now: Duration) {
+        self.watch.expects_since.get_or_insert(now);
+    }
+
+    /// A peer has acknowledged a probe that was sent at `sent_at`.
+    pub fn record_acknowledgement(&mut self, key: &PublicKey, sent_at: Duration, now: Duration) {
+        let Some(peer) = self.by_address.get_mut(&key.address()) else {
+            return;
+        };
+        if peer.is_silent() {
+            self.watch.has_changed = true;
+            peer.liveness.returned_at = Some(now);
+        }
+        self.watch.answered_up_to = self.watch.answered_up_to.max(sent_at);
+        peer.liveness.record_round_trip(sent_at, now);
+        peer.liveness.standing = Standing::Responsive;
+        peer.record_heard(now);
+    }
+
+    pub const fn record_overload(&mut self, now: Duration) {
+        self.watch.overloaded_at = Some(now);
+    }
+
+    /// Whether this node may itself be the reason why something has not arrived since a time.
+    pub fn was_overloaded_since(&self, since: Duration) -> bool {
+        self.watch.overloaded_at >= Some(since)
+    }
+
+    /// Renews the judgements, and requests probes. Returns whether roles must be assigned anew.
+    pub fn review(&mut self, now: Duration) -> bool {
+        let watch = &mut self.watch;
+        let expected_since = watch
+            .expects_since
+            .take_if(|since| now >= *since + QUIET_MAX);
+        let mut needs_survey = false;
+        for peer in self.by_address.values_mut() {
+            let known = &mut peer.liveness;
+            let before = (known.suspected_at, known.returned_at);
+            known.suspected_at.take_if(|at| now >= *at + SUSPECTED_FOR);
+            known
+                .returned_at
+                .take_if(|at| now >= *at + CATCHES_UP_WITHIN);
+            watch.has_changed |= before != (known.suspected_at, known.returned_at);
+            match peer.deadlines() {
+                None => {
+                    let is_quiet = Some(peer.liveness.heard_at) < expected_since;
+                    peer.sender.wants_probe |= is_quiet && peer.is_relied_on();
+                }
+                Some((late_at, _)) if now < late_at || peer.is_silent() => {}
+                Some((late_at, silent_at))
+                    if now >= silent_at && watch.answered_up_to >= late_at =>
+                {
+                    peer.liveness.standing = Standing::Silent;
+                    watch.has_changed = true;
+                }
+                Some((late_at, _)) => {
+                    peer.liveness.standing = Standing::Late;
+                    let matters = peer.is_relied_on() || peer.sender.backlog_since().is_some();
+                    needs_survey |= matters && watch.surveyed_at < late_at;
+                }
+            }
+        }
+        if needs_survey && now >= watch.surveyed_at + TIMEOUT_MIN {
+            watch.surveyed_at = now;
+            for peer in self.by_address.values_mut() {
+                peer.sender.wants_probe |= peer.liveness.standing == Standing::Responsive;
+            }
+        }
+        std::mem::take(&mut watch.has_changed)
+    }
+
+    /// When [`Self::review`] may have work.
+    pub fn next_review(&self, now: Duration) -> Option<Duration> {
+        let owing = self.all().filter(|peer| !peer.is_silent());
+        let next_survey = self.watch.surveyed_at + TIMEOUT_MIN;
+        let deadlines = owing.filter_map(Peer::deadlines);
+        deadlines
+            .flat_map(|(late_at, silent_at)| [late_at, late_at.max(next_survey), silent_at])
+            .filter(|at| *at > now)
+            .min()
+    }
+
+    /// When the peers that have stayed quiet are probed.
+    pub fn next_check(&self) -> Option<Duration> {
+        self.watch.expects_since.map(|since| since + QUIET_MAX)
+    }
+}

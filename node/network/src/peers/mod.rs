@@ -1,0 +1,155 @@
+//! The table of connected peers, with one record for each. All other parts of the core read it, and
+//! each writes its own section of a record. `liveness` judges whether a peer responds.
+
+mod liveness;
+mod record;
+mod reputation;
+#[cfg(test)]
+pub mod tests;
+
+pub use liveness::{OWN_DELAY_MAX, Standing};
+pub use record::Peer;
+pub use reputation::{FetchVerdict, doubled};
+
+use crate::{feed::FeedId, greeting::Needs};
+use ledger::{hash::Address, keys::PublicKey, units::Power, validators::ValidatorSet};
+use liveness::Watch;
+use std::{collections::BTreeMap, sync::Arc};
+
+/// A connected peer, as the network reports it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PeerLink {
+    pub key: PublicKey,
+    pub is_configured: bool,
+    /// The number of its direct stream, higher for a newer one. `None` if only gossip reaches it.
+    pub stream: Option<u64>,
+    /// Its last greeting. `None` until it has said something.
+    pub needs: Option<Arc<Needs>>,
+    /// The version of the peer protocol. `None` until the peer has said which ones it speaks.
+    pub protocol: Option<u32>,
+    /// False for a peer that only sends and answers requests.
+    pub receives_gossip: bool,
+}
+
+#[derive(Debug)]
+pub struct Peers {
+    /// The address by which peers know this node.
+    pub own: Address,
+    /// Those of the next block. `None` until the replica runs.
+    validators: Option<ValidatorSet>,
+    /// The network bounds their number.
+    by_address: BTreeMap<Address, Peer>,
+    /// Rises when a peer may have missed what was sent before.
+    pub streams_opened: u64,
+    watch: Watch,
+}
+
+impl Peers {
+    pub fn new(own: Address) -> Self {
+        Self {
+            own,
+            validators: None,
+            by_address: BTreeMap::new(),
+            streams_opened: 0,
+            watch: Watch::default(),
+        }
+    }
+
+    /// Replaces the connected peers. A peer with a new stream starts over, except for its reputation.
+    pub fn replace(&mut self, links: Vec<PeerLink>) {
+        let mut before = std::mem::take(&mut self.by_address);
+        for link in links {
+            let address = link.key.address();
+            let is_same = |known: &Peer| {
+                (known.link.stream, known.link.receives_gossip)
+                    == (link.stream, link.receives_gossip)
+            };
+            let peer = match before.remove(&address) {
+                Some(known) if is_same(&known) => Peer { link, ..known },
+                known => {
+                    self.streams_opened += u64::from(link.receives_gossip);
+                    Peer::new(link, self.is_validator(&address), known)
+                }
+            };
+            self.by_address.insert(address, peer);
+        }
+    }
+
+    /// Returns whether they have changed.
+    pub fn set_validators(&mut self, validators: &ValidatorSet) -> bool {
+        if self.validators() == Some(validators) {
+            return false;
+        }
+        for peer in self.by_address.values_mut() {
+            peer.is_validator = validators.get(&peer.address).is_some();
+        }
+        self.validators = Some(validators.clone());
+        true
+    }
+
+    pub const fn validators(&self) -> Option<&ValidatorSet> {
+        self.validators.as_ref()
+    }
+
+    pub fn is_validator(&self, address: &Address) -> bool {
+        self.validators.iter().any(|set| set.get(address).is_some())
+    }
+
+    pub fn has_feed(&self, feed: &FeedId) -> bool {
+        match feed {
+            FeedId::Blocks => true,
+            FeedId::Envelopes(origin) => self.is_validator(origin),
+        }
+    }
+
+    /// Whether this node is a validator.
+    pub fn votes(&self) -> bool {
+        self.is_validator(&self.own)
+    }
+
+    /// Whether this node and the validators that it is connected to are a quorum.
+    pub fn reaches_quorum(&self) -> bool {
+        self.validators.iter().any(|set| {
+            let is_reached = |address| address == self.own || self.listener(&address).is_some();
+            let reached = set.iter().filter(|one| is_reached(one.address));
+            set.is_quorum(Power(reached.map(|one| one.power.0).sum()))
+        })
+    }
+
+    pub fn get(&self, key: &PublicKey) -> Option<&Peer> {
+        self.by_address.get(&key.address())
+    }
+
+    pub fn get_mut(&mut self, key: &PublicKey) -> Option<&mut Peer> {
+        self.by_address.get_mut(&key.address())
+    }
+
+    pub fn all(&self) -> impl Iterator<Item = &Peer> + Clone {
+        self.by_address.values()
+    }
+
+    pub fn all_mut(&mut self) -> impl Iterator<Item = &mut Peer> {
+        self.by_address.values_mut()
+    }
+
+    /// The peers that get consensus messages and feeds. The others only send and answer requests.
+    pub fn listeners(&self) -> impl Iterator<Item = &Peer> + Clone {
+        self.all().filter(|peer| peer.link.receives_gossip)
+    }
+
+    pub fn listeners_mut(&mut self) -> impl Iterator<Item = &mut Peer> {
+        self.all_mut().filter(|peer| peer.link.receives_gossip)
+    }
+
+    pub fn listener(&self, address: &Address) -> Option<&Peer> {
+        self.by_address
+            .get(address)
+            .filter(|peer| peer.link.receives_gossip)
+    }
+
+    pub fn listener_mut(&mut self, address: &Address) -> Option<&mut Peer> {
+        self.by_address
+            .get_mut(address)
+            .filter(|peer| peer.link.receives_gossip)
+    }
+}
