@@ -43,6 +43,8 @@ struct BlockFilling<'a> {
     fuel: BlockShares<'a>,
     /// The next nonce that each account may add.
     taken_to: DigestMap<Address, Nonce>,
+    /// For each account whose next transaction has failed before its own place: that place.
+    waits_until: DigestMap<Address, u64>,
     /// The arrival of the oldest transaction that did not fit. Later ones overtake it.
     first_too_large: u64,
     /// A call that fails to overtake takes the block's time and pays nothing, so no other may try.
@@ -168,6 +170,7 @@ impl Mempool {
             too_large: 0,
             fuel: self.fuel.begin_block(),
             taken_to: DigestMap::default(),
+            waits_until: DigestMap::default(),
             first_too_large: u64::MAX,
             has_failed_call: false,
             is_closed: false,
@@ -205,22 +208,24 @@ impl Mempool {
                 return;
             }
             let from = block.taken_to.get(sender).copied().unwrap_or_default();
-            if *nonce < from || self.ahead.contains(arrival) {
+            let is_waiting = block.waits_until.get(sender) > Some(arrival);
+            if *nonce < from || is_waiting || self.ahead.contains(arrival) {
                 continue;
             }
             let Some(queue) = self.senders.get(sender) else {
                 continue;
             };
-            // Nonces may have arrived out of order. A transaction then takes the place of the
-            // predecessor that arrived last, or that one would overtake what funds it.
-            let has_arrived = |one: &&PendingTransaction| {
-                one.arrival <= *arrival && !self.ahead.contains(&one.arrival)
+            // Transactions may have arrived out of order. So each one also adds all its
+            // predecessors, and the successors that have waited for it.
+            let is_due = |one: &&PendingTransaction| {
+                one.transaction.nonce <= *nonce
+                    || one.arrival < *arrival && !self.ahead.contains(&one.arrival)
             };
             for pending in queue
                 .pending
                 .range(from..)
                 .map(|(_, one)| one)
-                .take_while(has_arrived)
+                .take_while(is_due)
             {
                 let transaction = &pending.transaction;
                 if block.close_if_full(execution) {
@@ -234,7 +239,9 @@ impl Mempool {
                     break;
                 }
                 execution.look_ahead(self.pending_from(*arrival));
-                let overtakes = *arrival > block.first_too_large
+                let is_early = pending.arrival > *arrival;
+                let overtakes = is_early
+                    || *arrival > block.first_too_large
                     || shares.as_ref().is_some_and(|shares| shares.has_skipped);
                 let is_taken = if overtakes {
                     block.overtake(execution, transaction)
@@ -245,6 +252,7 @@ impl Mempool {
                 if !is_taken {
                     match &mut shares {
                         Some(shares) if overtakes => shares.end_share(*sender),
+                        None if is_early => _ = block.waits_until.insert(*sender, pending.arrival),
                         _ => block.exclude(*sender),
                     }
                     break;
