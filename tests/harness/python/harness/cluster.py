@@ -115,12 +115,15 @@ class Cluster:
     @contextmanager
     def suspended(self, host: Host) -> Iterator[None]:
         """The node's process is stopped, and its connections stay open."""
-        pid = child_of(self._processes[host.name].pid)
+        process = self._processes[host.name]
+        pid = child_of(process.pid)
         os.kill(pid, signal.SIGSTOP)
         try:
             yield
         finally:
             os.kill(pid, signal.SIGCONT)
+            # nsenter stops when its child does.
+            process.send_signal(signal.SIGCONT)
 
     def start_validators(self, uplink_mbit: float | None) -> None:
         """Starts the followers, too. Returns when all are ready and connected, and `SPACE` exists."""
