@@ -42,6 +42,10 @@ impl NetworkCore {
             }
             NetworkInput::Committed(certificate, sets) => {
                 let (proposal, votes) = self.router.commit(peers, &certificate, &sets, now);
+                effects.extend(legacy::send_decision(
+                    peers,
+                    proposal.iter().chain([&votes]),
+                ));
                 if let Some(position) = self.uplink.own_position() {
                     self.relay
                         .record_envelope(peers, peers.own, position, false, now);

@@ -2,7 +2,7 @@
 //!
 //! | the peer speaks | it lacks | the adapter |
 //! |---|---|---|
-//! | 9 | feeds, heartbeats and summaries | adds offers and subscriptions to its greeting, polls its status, and relays envelopes to it by gossipsub |
+//! | 9 | feeds, heartbeats and summaries | adds offers and subscriptions to its greeting, polls its status, sends it blocks as messages, and relays envelopes to it by gossipsub |
 //! | 6 to 8 | probes and envelopes on its stream, too | acknowledges probes in its place, and sends all envelopes by gossipsub |
 //! | 4 or 5 | a direct stream | also supposes that it needs all votes, and sends them by gossipsub |
 //!
@@ -26,6 +26,7 @@ use ledger::{
     keys::{PublicKey, Signature},
     units::Height,
 };
+use replica::message::Message;
 use std::{collections::BTreeSet, sync::Arc};
 
 /// The version of the peer protocol that adds [`Packet::Notice`], and envelopes on direct streams.
@@ -56,7 +57,6 @@ pub fn complete_greetings(peers: &mut Peers) -> Vec<Address> {
     let own = peers.own;
     let spares_uplink = is_saturated(peers) && peers.reaches_quorum();
     let mut changed = Vec::new();
-    let mut block_strangers = 0;
     for peer in peers.listeners_mut() {
         peer.takes_subscriptions = speaks(peer, RELAYING_VERSION);
         let mut needs = peer.link.needs.clone();
@@ -78,14 +78,6 @@ pub fn complete_greetings(peers: &mut Peers) -> Vec<Address> {
             let needs = Arc::make_mut(needs.get_or_insert_default());
             needs.feeds = supposed_feeds(peer, needs, &validators, &own);
         }
-        let wants_blocks = needs.iter().any(|needs| needs.blocks);
-        let is_unpaced_stranger = !peer.link.is_configured && !speaks(peer, PACING_VERSION);
-        block_strangers += usize::from(wants_blocks && is_unpaced_stranger);
-        let has_room = !is_unpaced_stranger || block_strangers <= STRANGERS_MAX;
-        if let Some(needs) = needs.as_mut().filter(|_| wants_blocks && has_room) {
-            let subscriptions = &mut Arc::make_mut(needs).feeds.subscriptions;
-            subscriptions.insert(FeedId::Blocks, subscription(FeedPurpose::Itself));
-        }
         if needs != peer.needs {
             peer.needs = needs;
             peer.feeds.has_current_offers = false;
@@ -93,13 +85,6 @@ pub fn complete_greetings(peers: &mut Peers) -> Vec<Address> {
         }
     }
     changed
-}
-
-const fn subscription(purpose: FeedPurpose) -> FeedSubscription {
-    FeedSubscription {
-        purpose,
-        after: None,
-    }
 }
 
 /// Such a peer gossips the envelopes that it gets, and expects those that it cannot get itself.
@@ -126,7 +111,13 @@ fn supposed_feeds(
             needs.unreached.contains(validator),
         );
         if is_unreached || validator == own {
-            feeds.subscriptions.insert(feed, subscription(purpose));
+            feeds.subscriptions.insert(
+                feed,
+                FeedSubscription {
+                    purpose,
+                    after: None,
+                },
+            );
         }
         if !is_unreached || peer.link.stream.is_none() {
             feeds.offers.insert(feed, offer(None));
@@ -156,23 +147,37 @@ pub fn upgrade_packet(packet: Packet) -> Packet {
 }
 
 /// What a peer with a direct stream gets in place of a packet.
-fn downgrade_packet(peer: &Peer, packet: &Arc<Packet>) -> Vec<Arc<Packet>> {
+fn downgrade_packet(peer: &Peer, packet: &Arc<Packet>) -> Option<Arc<Packet>> {
     match &**packet {
-        Packet::Decided(block) if peer.needs.iter().any(|needs| needs.blocks) => {
-            let messages = block.proposal.iter().chain([&block.votes]);
-            messages
-                .map(|one| Arc::new(Packet::Message(one.clone())))
-                .collect()
-        }
-        _ if speaks(peer, RELAYING_VERSION) => vec![Arc::clone(packet)],
-        Packet::Message(_) => vec![Arc::clone(packet)],
-        Packet::Notice(_) if speaks(peer, PACING_VERSION) => vec![Arc::clone(packet)],
-        Packet::Holds(summary) => vec![Arc::new(Packet::Stuck {
+        _ if speaks(peer, RELAYING_VERSION) => Some(Arc::clone(packet)),
+        Packet::Message(_) => Some(Arc::clone(packet)),
+        Packet::Notice(_) if speaks(peer, PACING_VERSION) => Some(Arc::clone(packet)),
+        Packet::Holds(summary) => Some(Arc::new(Packet::Stuck {
             height: summary.height,
             blocks: summary.proposals.iter().map(|(_, block)| *block).collect(),
-        })],
-        _ => Vec::new(),
+        })),
+        _ => None,
     }
+}
+
+/// Sends the messages of a committed block to the peers that have asked for blocks without a
+/// subscription. The feed of blocks would not do: it is relayed unverified, and such a peer
+/// penalizes whoever sends it a forged vote.
+pub fn send_decision<'m>(
+    peers: &Peers,
+    messages: impl Iterator<Item = &'m Message>,
+) -> Option<NetworkEffect> {
+    let asking = peers
+        .listeners()
+        .filter(|peer| peer.needs.iter().any(|needs| needs.blocks));
+    let (mut receivers, strangers): (Vec<_>, Vec<_>) =
+        asking.partition(|peer| peer.link.is_configured);
+    receivers.extend(strangers.into_iter().take(2 * STRANGERS_MAX));
+    (!receivers.is_empty() && !is_saturated(peers)).then(|| {
+        let to = receivers.iter().map(|peer| peer.link.key).collect();
+        let packets = messages.map(|one| Arc::new(Packet::Message(one.clone())));
+        NetworkEffect::Route(Route::Direct(to, packets.collect()))
+    })
 }
 
 /// Appends the effects that carry out a route.
@@ -198,7 +203,7 @@ pub fn route(peers: &Peers, route: Route, effects: &mut Vec<NetworkEffect>) {
                 if peer.link.stream.is_none() {
                     without_stream.push(key);
                 } else {
-                    let packets = packets.iter().flat_map(|one| downgrade_packet(peer, one));
+                    let packets = packets.iter().filter_map(|one| downgrade_packet(peer, one));
                     effects.push(NetworkEffect::Route(Route::Direct(
                         vec![key],
                         packets.collect(),
@@ -233,8 +238,11 @@ pub fn transmit(
         Transmission::Probe(number) if !speaks(peer, PACING_VERSION) => return Some(number),
         _ if peer.link.stream.is_none() => {}
         Transmission::Packet(packet) => {
-            let packets = downgrade_packet(peer, &packet).into_iter();
-            effects.extend(packets.map(Transmission::Packet).map(transmit));
+            effects.extend(
+                downgrade_packet(peer, &packet)
+                    .map(Transmission::Packet)
+                    .map(transmit),
+            );
         }
         Transmission::Piece { is_relayed, .. } if needs_gossipsub(peer, is_relayed) => {}
         other => effects.push(transmit(other)),

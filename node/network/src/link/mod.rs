@@ -78,6 +78,9 @@ pub struct SendContext<'a> {
     pub credit: u64,
     /// The unacknowledged bytes of all links without a slot. `None` if they may send nothing.
     pub spare_in_flight: Option<u64>,
+    /// Whether a link waits for the shared window. No later one may then pass it, or peers with
+    /// large windows could keep the window occupied.
+    pub has_waiting_link: bool,
     /// Whether the uplink has room for an answer of any size.
     pub is_idle: bool,
     pub probes: &'a mut u64,
@@ -140,7 +143,7 @@ pub struct PacedLink {
     /// Whether a probe is to be sent in any case.
     pub wants_probe: bool,
     /// Until when its bytes occupy the shared window.
-    shares_until: Duration,
+    pub shares_until: Duration,
     /// By their tickets.
     answers: BTreeMap<u64, OpenAnswer>,
     /// Envelopes that the peer has asked for. They go first.
@@ -301,13 +304,11 @@ impl PacedLink {
     }
 
     /// Answers use the link's own window if envelopes do, so that the peer costs one share of the
-    /// uplink in any case. So do those to a joining node, or it might never catch up with a loaded chain.
-    fn answers_share_window(&self) -> bool {
-        let has_slot = |(feed, cursor): (&FeedId, &FeedCursor)| {
-            *feed != FeedId::Blocks && cursor.priority != LinkPriority::Spare
-        };
-        !self.cursors.iter().any(has_slot)
-            && !self.answers.values().any(|answer| answer.is_for_joining)
+    /// uplink in any case.
+    fn has_slot_for_envelopes(&self) -> bool {
+        let mut cursors = self.cursors.iter();
+        cursors
+            .any(|(feed, cursor)| *feed != FeedId::Blocks && cursor.priority != LinkPriority::Spare)
     }
 
     /// The bytes with which this link occupies the shared window.
@@ -388,9 +389,13 @@ impl PacedLink {
     /// Answers go before the feeds, because the peer cannot continue without them.
     fn give_turns(&mut self, context: &mut SendContext<'_>) {
         let waiting = self.answers.iter().filter(|(_, answer)| !answer.has_turn);
-        for ticket in Vec::from_iter(waiting.map(|(ticket, _)| *ticket)) {
-            if !self.admit(ANSWER_BYTES, self.answers_share_window(), context) {
-                break;
+        for (ticket, is_for_joining) in
+            Vec::from_iter(waiting.map(|(ticket, one)| (*ticket, one.is_for_joining)))
+        {
+            // In the shared window, a joining node might never catch up with a loaded chain.
+            let is_shared = !is_for_joining && !self.has_slot_for_envelopes();
+            if !self.admit(ANSWER_BYTES, is_shared, context) {
+                continue;
             }
             self.answers
                 .entry(ticket)
@@ -568,19 +573,25 @@ impl PacedLink {
 
     /// Whether the window has room. If it is the shared one, the bytes then occupy it.
     fn admit(&mut self, bytes: u64, is_shared: bool, context: &mut SendContext<'_>) -> bool {
-        let shared = match &mut context.spare_in_flight {
-            _ if !is_shared => &mut 0,
-            Some(shared) => shared,
-            None => return false,
-        };
-        let is_open = self
-            .window
-            .admits_more(self.reserved_bytes(), *shared, context.now);
-        if is_open && is_shared {
-            *shared += bytes;
-            self.shares_until = context.now + SHARED_FOR_MAX;
+        let (reserved, now) = (self.reserved_bytes(), context.now);
+        let has_own_room = self.window.admits_more(reserved, 0, now);
+        if !is_shared || !has_own_room {
+            return has_own_room;
         }
-        is_open
+        let Some(shared) = context
+            .spare_in_flight
+            .as_mut()
+            .filter(|_| !context.has_waiting_link)
+        else {
+            return false;
+        };
+        if !self.window.admits_more(reserved, *shared, now) {
+            context.has_waiting_link = true;
+            return false;
+        }
+        *shared += bytes;
+        self.shares_until = now + SHARED_FOR_MAX;
+        true
     }
 
     fn admit_and_count(&mut self, bytes: u64, context: &mut SendContext<'_>) -> bool {

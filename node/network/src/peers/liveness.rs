@@ -1,8 +1,8 @@
 //! Judges whether each peer responds. All parts of the core read this one judgement.
 //!
 //! - A peer *owes* an acknowledgement for each probe. Probes follow bulk data. They also go to the
-//!   peers that this node relies on, if those stay quiet while transactions or votes are in motion.
-//!   So an idle chain needs none.
+//!   peers that this node relies on, if those stay quiet while transactions or votes are in motion,
+//!   or a block is overdue.
 //! - A peer that owes one, and has sent nothing for half its timeout, is *late*. All other peers are then probed, which
 //!   shows who could replace it.
 //! - It is *silent* when the timeout is over, and another peer has acknowledged a probe that was sent
@@ -12,77 +12,20 @@
 //! # Trust
 //! A peer can acknowledge probes and still withhold a feed. The relay then *suspects* it for a while.
 
-use super::{Peer, Peers};
+use super::{
+    Peer, Peers,
+    standing::{ROUND_TRIP_MAX, Standing, TIMEOUT_MIN},
+};
 use ledger::keys::PublicKey;
 use std::time::Duration;
 
 /// How long a peer that this node relies on may stay quiet before it is probed.
 const QUIET_MAX: Duration = Duration::from_millis(100);
-/// A peer's timeout is this, for a busy processor, and three of its round trips.
-const TIMEOUT_MIN: Duration = Duration::from_millis(300);
-/// Assumed until the first acknowledgement, as in RFC 6298.
-const ROUND_TRIP_AT_FIRST: Duration = Duration::from_secs(1);
 /// A peer that has been silent has a backlog, and may learn only then that it is behind.
 const CATCHES_UP_WITHIN: Duration = Duration::from_secs(3);
-const SUSPECTED_FOR: Duration = Duration::from_secs(30);
+pub const SUSPECTED_FOR: Duration = Duration::from_secs(30);
 /// A node whose inputs wait longer than this is overloaded.
 pub const OWN_DELAY_MAX: Duration = Duration::from_millis(500);
-
-/// How fit a peer is for a role. The better ones come first.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Standing {
-    #[default]
-    Responsive,
-    /// It keeps its roles, but gets no new one.
-    Late,
-    /// With the time at which it has last withheld something.
-    Suspected(Duration),
-    Silent,
-}
-
-impl Standing {
-    /// The standing of a peer for a role that it has already.
-    pub const fn as_incumbent(self) -> Self {
-        match self {
-            Self::Late => Self::Responsive,
-            other => other,
-        }
-    }
-}
-
-#[derive(Debug, Default)]
-pub(super) struct Liveness {
-    heard_at: Duration,
-    /// Smoothed, and with the time in queues.
-    round_trip: Option<Duration>,
-    measured_at: Duration,
-    /// What its acknowledgements show.
-    standing: Standing,
-    suspected_at: Option<Duration>,
-    /// When its last silence ended, while that is recent.
-    returned_at: Option<Duration>,
-}
-
-impl Liveness {
-    fn timeout(&self) -> Duration {
-        TIMEOUT_MIN + 3 * self.round_trip.unwrap_or(ROUND_TRIP_AT_FIRST)
-    }
-
-    /// The estimate falls quickly and rises slowly, once in each round trip. Otherwise one freeze
-    /// would hide the next.
-    fn record_round_trip(&mut self, sent_at: Duration, now: Duration) {
-        if sent_at < self.measured_at {
-            return;
-        }
-        self.measured_at = now;
-        let sample = now.saturating_sub(sent_at).min(self.timeout());
-        self.round_trip = Some(match self.round_trip {
-            None => sample,
-            Some(known) if sample < known => (known + sample) / 2,
-            Some(known) => (7 * known + sample) / 8,
-        });
-    }
-}
 
 #[derive(Debug, Default)]
 pub(super) struct Watch {
@@ -93,6 +36,10 @@ pub(super) struct Watch {
     /// When the newest probe was sent that any peer has acknowledged.
     answered_up_to: Duration,
     overloaded_at: Option<Duration>,
+    /// Whether the link to a responsive peer has a lasting backlog. Late peers then get more time,
+    /// because queues grow faster than the measured round trips, and a needless change of sources
+    /// would add to the load.
+    is_congested: bool,
     /// Whether a peer has gained or lost its fitness for roles.
     has_changed: bool,
 }
@@ -129,14 +76,20 @@ impl Peer {
         self.feeds.is_relied_on || signers.any(|signer| *signer != self.address)
     }
 
+    fn shows_congestion(&self) -> bool {
+        self.sender.backlog_length() >= Some(TIMEOUT_MIN) && self.standing() == Standing::Responsive
+    }
+
     /// When it becomes late and when silent, unless it acknowledges a probe.
-    fn deadlines(&self) -> Option<(Duration, Duration)> {
+    fn deadlines(&self, is_congested: bool) -> Option<(Duration, Duration)> {
+        let (owes_since, timeout) = (self.sender.window.waits_since()?, self.liveness.timeout());
+        // What it sends shows that it is alive, but excuses a missing acknowledgement only for a while.
         let since = self
             .liveness
             .heard_at
-            .max(self.sender.window.waits_since()?);
-        let timeout = self.liveness.timeout();
-        Some((since + timeout / 2, since + timeout))
+            .clamp(owes_since, owes_since + 3 * ROUND_TRIP_MAX);
+        let allowance = ROUND_TRIP_MAX * u32::from(is_congested);
+        Some((since + timeout / 2, since + timeout + allowance))
     }
 }
 
@@ -172,7 +125,9 @@ impl Peers {
 
     /// Renews the judgements, and requests probes. Returns whether roles must be assigned anew.
     pub fn review(&mut self, now: Duration) -> bool {
+        let is_congested = self.all().any(Peer::shows_congestion);
         let watch = &mut self.watch;
+        watch.is_congested = is_congested;
         let expected_since = watch
             .expects_since
             .take_if(|since| now >= *since + QUIET_MAX);
@@ -185,7 +140,7 @@ impl Peers {
                 .returned_at
                 .take_if(|at| now >= *at + CATCHES_UP_WITHIN);
             watch.has_changed |= before != (known.suspected_at, known.returned_at);
-            match peer.deadlines() {
+            match peer.deadlines(is_congested) {
                 None => {
                     let is_quiet = Some(peer.liveness.heard_at) < expected_since;
                     peer.sender.wants_probe |= is_quiet && peer.is_relied_on();
@@ -217,7 +172,7 @@ impl Peers {
     pub fn next_review(&self, now: Duration) -> Option<Duration> {
         let owing = self.all().filter(|peer| !peer.is_silent());
         let next_survey = self.watch.surveyed_at + TIMEOUT_MIN;
-        let deadlines = owing.filter_map(Peer::deadlines);
+        let deadlines = owing.filter_map(|peer| peer.deadlines(self.watch.is_congested));
         deadlines
             .flat_map(|(late_at, silent_at)| [late_at, late_at.max(next_survey), silent_at])
             .filter(|at| *at > now)

@@ -4,17 +4,23 @@
 mod liveness;
 mod record;
 mod reputation;
+mod standing;
 #[cfg(test)]
 pub mod tests;
 
-pub use liveness::{OWN_DELAY_MAX, Standing};
+pub use liveness::{OWN_DELAY_MAX, SUSPECTED_FOR};
 pub use record::Peer;
 pub use reputation::{FetchVerdict, doubled};
+pub use standing::Standing;
 
 use crate::{feed::FeedId, greeting::Needs};
 use ledger::{hash::Address, keys::PublicKey, units::Power, validators::ValidatorSet};
 use liveness::Watch;
-use std::{collections::BTreeMap, sync::Arc};
+use reputation::Reputation;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+/// Peers that are remembered after they have left. When there are more, all are forgotten.
+const DEPARTED_MAX: usize = 1024;
 
 /// A connected peer, as the network reports it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,6 +45,8 @@ pub struct Peers {
     validators: Option<ValidatorSet>,
     /// The network bounds their number.
     by_address: BTreeMap<Address, Peer>,
+    /// What speaks against peers that have left, so that a new connection does not clear it.
+    departed: BTreeMap<Address, (Reputation, Option<Duration>)>,
     /// Rises when a peer may have missed what was sent before.
     pub streams_opened: u64,
     watch: Watch,
@@ -50,12 +58,13 @@ impl Peers {
             own,
             validators: None,
             by_address: BTreeMap::new(),
+            departed: BTreeMap::new(),
             streams_opened: 0,
             watch: Watch::default(),
         }
     }
 
-    /// Replaces the connected peers. A peer with a new stream starts over, except for its reputation.
+    /// Replaces the connected peers. A peer with a new stream starts over, except for what speaks against it.
     pub fn replace(&mut self, links: Vec<PeerLink>) {
         let mut before = std::mem::take(&mut self.by_address);
         for link in links {
@@ -68,10 +77,21 @@ impl Peers {
                 Some(known) if is_same(&known) => Peer { link, ..known },
                 known => {
                     self.streams_opened += u64::from(link.receives_gossip);
-                    Peer::new(link, self.is_validator(&address), known)
+                    let mut peer = Peer::new(link, self.is_validator(&address), known);
+                    if let Some(doubts) = self.departed.remove(&address) {
+                        (peer.reputation, peer.liveness.suspected_at) = doubts;
+                    }
+                    peer
                 }
             };
             self.by_address.insert(address, peer);
+        }
+        for (address, peer) in before {
+            if self.departed.len() >= DEPARTED_MAX {
+                self.departed.clear();
+            }
+            self.departed
+                .insert(address, (peer.reputation, peer.liveness.suspected_at));
         }
     }
 

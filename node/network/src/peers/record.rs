@@ -1,6 +1,6 @@
 //! All that the core knows about one connected peer.
 
-use super::{PeerLink, liveness::Liveness, reputation::Reputation};
+use super::{PeerLink, reputation::Reputation, standing::Liveness};
 use crate::{
     feed::{FeedGreeting, FeedId, FeedOffer, FeedPositions, FeedSubscription, ShortId},
     greeting::Needs,
@@ -51,6 +51,9 @@ pub struct VoteRecord {
 pub struct FeedRecord {
     /// Whether this node gets a feed from it, or has it as its upstream.
     pub is_relied_on: bool,
+    /// When it seemed to have lost this node's transactions. Any peer can make it seem so, so this
+    /// affects only the choice of the upstream.
+    pub failed_as_upstream_at: Option<Duration>,
     /// Whether it is a follower that may rely on this node to adopt its transactions.
     pub is_downstream: bool,
     /// The number of each of its subscriptions. An older one has a lower number.
@@ -99,6 +102,7 @@ impl Peer {
         peer.sender.wants_probe = true;
         if let Some(earlier) = earlier {
             peer.reputation = earlier.reputation;
+            peer.liveness.suspected_at = earlier.liveness.suspected_at;
             peer.sender.take_over_answers(earlier.sender);
             if earlier.link.stream.is_none() {
                 peer.status = StatusRecord {

@@ -106,3 +106,14 @@ fn a_node_that_nobody_answers_blames_nobody() {
     watched.run(10_000, &[], true);
     assert!(watched.peers.all().all(|peer| !peer.is_silent()));
 }
+
+#[test]
+fn a_new_connection_does_not_clear_a_lie_or_a_suspicion() {
+    let mut watched = Watched::new();
+    watched.source().reputation.has_lied = true;
+    watched.source().suspect(MS);
+    watched.peers.replace(Vec::new());
+    watched.peers.replace(vec![link(6)]);
+    assert!(watched.source().reputation.has_lied);
+    assert_eq!(watched.source().standing(), Standing::Suspected(MS));
+}

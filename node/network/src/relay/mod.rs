@@ -122,7 +122,7 @@ impl Relay {
         }
         let slots = self.assign_slots(peers);
         self.choose_sources(peers, &slots, is_review, now);
-        self.choose_upstream(peers);
+        self.choose_upstream(peers, now);
         self.share_own_feed(peers);
         let offers = self.own_offers(peers, &slots);
         let has_new_offers = offers != self.offers;

@@ -157,7 +157,7 @@ impl Relay {
                 let expectation = Expectation {
                     position: *position,
                     claimed_at: now,
-                    deadline: now + LAG_MAX * (3 + hops) / 5,
+                    deadline: now + LAG_MAX * (8 + hops) / 10,
                 };
                 self.progress.expected.entry(*feed).or_insert(expectation);
             }

@@ -187,7 +187,9 @@ impl Relay {
 
     /// Looks for another source of a feed, unless this node may itself have caused the delay.
     pub(super) fn suspect_source(&mut self, peers: &mut Peers, feed: FeedId, now: Duration) {
-        let is_own_fault = peers.was_overloaded_since(now.saturating_sub(2 * LAG_MAX));
+        let since = now.saturating_sub(2 * LAG_MAX);
+        let is_own_fault =
+            peers.was_overloaded_since(since) && self.progress.advanced_at(&feed) >= since;
         let source = self.source_of(&feed).filter(|_| !is_own_fault);
         if let Some(peer) = source.and_then(|source| peers.get_mut(&source)) {
             peer.suspect(now);

@@ -1,6 +1,6 @@
 //! Decides which subscribers get a slot, and from that the offers and each peer's shares.
 
-use super::{Relay, sources::FeedSource};
+use super::Relay;
 use crate::{
     feed::{FeedId, FeedOffer, FeedPosition, FeedPurpose, ShortId},
     link::{FeedShare, LinkPriority},
@@ -168,12 +168,15 @@ impl Relay {
             (feed, offer)
         };
         // Subscribers may not be connected to a silent relay, and would keep waiting for it.
-        let is_open = |source: &FeedSource| {
+        let is_silent_relay = |key| {
             peers
-                .get(&source.peer)
-                .is_some_and(|peer| peer.is_validator || !peer.is_silent())
+                .get(key)
+                .is_some_and(|peer| !peer.is_validator && peer.is_silent())
         };
-        let sources = self.sources.iter().filter(|(_, source)| is_open(source));
+        let sources = self
+            .sources
+            .iter()
+            .filter(|(_, source)| !is_silent_relay(&source.peer));
         let relayed = sources.map(|(feed, source)| offer(*feed, &source.path, source.root));
         let decides_blocks = !votes && self.decides_blocks();
         let blocks = decides_blocks.then(|| offer(FeedId::Blocks, &[], own));

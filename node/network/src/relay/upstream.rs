@@ -3,7 +3,7 @@
 use super::Relay;
 use crate::{
     feed::{FeedId, ShortId},
-    peers::{Peer, Peers},
+    peers::{Peer, Peers, SUSPECTED_FOR},
 };
 use ledger::{envelope::EnvelopeId, keys::PublicKey};
 use replica::Forwarding;
@@ -12,7 +12,7 @@ use std::time::Duration;
 impl Relay {
     /// The upstream is a validator, or else a source: sources are nearer to a validator than this
     /// node, so no circle forms.
-    pub(super) fn choose_upstream(&mut self, peers: &Peers) {
+    pub(super) fn choose_upstream(&mut self, peers: &Peers, now: Duration) {
         if peers.reaches_quorum() || peers.votes() {
             self.upstream = None;
             return;
@@ -33,6 +33,9 @@ impl Relay {
             (
                 distance.is_none(),
                 peer.standing().as_incumbent(),
+                peer.feeds
+                    .failed_as_upstream_at
+                    .filter(|at| now < *at + SUSPECTED_FOR),
                 distance,
                 self.upstream != Some(peer.link.key),
                 peer.standing(),
@@ -57,7 +60,7 @@ impl Relay {
         if let Some(peer) = upstream.and_then(|key| peers.get_mut(&key))
             && !(has_backlog && (peer.is_validator || peer.link.is_configured))
         {
-            peer.suspect(now);
+            peer.feeds.failed_as_upstream_at = Some(now);
             self.wake();
         }
     }

@@ -414,11 +414,12 @@ impl Router {
         }
     }
 
-    /// Like [`Self::send`], but only a few of the validators get the messages, in turn.
+    /// Like [`Self::send`], but only a few of the validators get the messages, in turn. Validators
+    /// of earlier releases do not pass them on, so all of those get them.
     fn fan_out(&mut self, peers: &Peers, messages: &[HeldMessage], is_for: impl Fn(&Peer) -> bool) {
-        let validators = peers
-            .all()
-            .filter(|peer| is_for(peer) && self.validators.contains(&peer.address));
+        let validators = peers.all().filter(|peer| {
+            is_for(peer) && peer.takes_subscriptions && self.validators.contains(&peer.address)
+        });
         let mut validators = Vec::from_iter(validators);
         self.fan_out_turn = self.fan_out_turn.wrapping_add(FAN_OUT);
         let first = self.fan_out_turn % validators.len().max(1);

@@ -86,6 +86,8 @@ pub struct Uplink {
     own_feed: FeedId,
     /// The last link without a slot that has sent. They take turns.
     spare_turn: Option<Address>,
+    /// When a link that waits for the shared window gets room at the latest.
+    spare_due: Option<Duration>,
     probes: u64,
     items: u64,
     /// Transactions for the next envelope, and the epoch in which they were accepted.
@@ -120,6 +122,7 @@ impl Uplink {
             incarnation: 0,
             sequence: 0,
             spare_turn: None,
+            spare_due: None,
             probes: 0,
             items: 0,
             collected: Vec::new(),
@@ -269,6 +272,7 @@ impl Uplink {
             own_feed: self.own_feed,
             credit: self.credit,
             spare_in_flight: (!has_backlog).then_some(in_flight),
+            has_waiting_link: false,
             is_idle: !has_backlog && answered <= 1,
             probes: &mut self.probes,
             out: &mut self.outgoing.direct,
@@ -305,6 +309,10 @@ impl Uplink {
                 }
             }
         }
+        let occupied_until = peers.all().map(|peer| peer.sender.shares_until);
+        self.spare_due = occupied_until
+            .filter(|at| context.has_waiting_link && *at > now)
+            .min();
     }
 
     fn trim_logs(&mut self, now: Duration) {
@@ -329,6 +337,6 @@ impl Uplink {
     pub fn next_tick(&self, peers: &Peers) -> Option<Duration> {
         let seal = (!self.collected.is_empty()).then_some(self.next_seal);
         let links = peers.all().filter_map(|peer| peer.sender.next_tick());
-        links.chain(seal).min()
+        links.chain(seal).chain(self.spare_due).min()
     }
 }

@@ -77,7 +77,7 @@ fn forged(seed: u8, height: u64) -> SignedVote {
 }
 
 /// The message is forwarded and passed to the replica.
-const FORWARDED: (Verdict, bool) = (Verdict::Accept, true);
+const FORWARDED: (Verdict, bool) = (Verdict::Keep, true);
 /// Only the replica gets the message.
 const HINT: (Verdict, bool) = (Verdict::Ignore, true);
 const IGNORED: (Verdict, bool) = (Verdict::Ignore, false);
@@ -144,7 +144,7 @@ fn a_flood_of_one_validator_is_limited_and_does_not_affect_others() {
     for round in 0..1000 {
         let vote = Message::Vote(signed_in(1, 11, round));
         let (verdict, useful) = check_with(&mut checker, &vote);
-        assert_eq!(useful, verdict == Verdict::Accept);
+        assert_eq!(useful, verdict == Verdict::Keep);
         forwarded += u32::from(useful);
     }
     assert!((1..10).contains(&forwarded), "{forwarded}");
