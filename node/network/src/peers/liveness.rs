@@ -125,7 +125,8 @@ impl Peers {
 
     /// Renews the judgements, and requests probes. Returns whether roles must be assigned anew.
     pub fn review(&mut self, now: Duration) -> bool {
-        let is_congested = self.all().any(Peer::shows_congestion);
+        // A validator allows nothing for it, because the chain would wait that much longer.
+        let is_congested = !self.votes() && self.all().any(Peer::shows_congestion);
         let watch = &mut self.watch;
         watch.is_congested = is_congested;
         let expected_since = watch
