@@ -128,9 +128,8 @@ impl Routers {
     }
 
     fn add_link(&mut self, node: u8, peer: u8, protocol: u32) {
-        if !self.cores.contains_key(&node) {
-            self.cores
-                .insert(node, NetworkCore::new(key(node), ChainId([1; 32])));
+        if let std::collections::btree_map::Entry::Vacant(entry) = self.cores.entry(node) {
+            entry.insert(NetworkCore::new(key(node), ChainId([1; 32])));
             let begin = NetworkInput::Begin {
                 height: Height(0),
                 sets: sets(),
