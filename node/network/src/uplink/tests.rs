@@ -286,7 +286,8 @@ fn a_follower_that_does_not_read_its_answer_holds_up_the_others_only_briefly() {
     scene.link(11).queue_answer(11, false);
     scene.advance(MS);
     assert_eq!(scene.turns.len(), 1);
-    assert!(scene.sender.next_tick(&scene.peers) <= Some(scene.now + 300 * MS));
+    let next_tick = scene.sender.next_tick(&scene.peers).unwrap();
+    assert!(next_tick <= scene.now + 300 * MS);
     scene.advance(300 * MS);
     assert_eq!(scene.turns.len(), 2);
 }
