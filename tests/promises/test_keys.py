@@ -3,7 +3,7 @@
 import signal
 import subprocess
 
-from harness.program import eventually, stop, suspend
+from harness.program import eventually, fetch, stop, suspend
 from harness.scene import Scene, addresses, hurry
 
 
@@ -124,3 +124,31 @@ class Signers(Scene):
         approval = program("tx fees --per-kib 1 --collector payer --key vault/key --dir plain")
         self.assertEqual(approval["status"], "committed")
         program.assert_no_damage()
+
+
+class NewSigners(Scene):
+    def test_a_validator_that_is_added_as_soon_as_its_node_is_ready_votes_at_once(self):
+        program = self.program
+        options = addresses(program, ["plain", "main", "vault"])
+        keys = {node: program(f"init --dir {node} {line}")["public_key"] for node, line in options.items()}
+        payer = program("keys add payer --dir plain")["address"]
+        program(f"genesis plain --account payer={payer}=1000 --yes")
+        address = f"127.0.0.1:{program.reserve_ports()}"
+        for node in ("main", "vault"):
+            program.write(f"{node}/genesis.json", program.read("genesis.json"))
+        program.configure("main", "[http]", f'[signer]\naddress = "{address}"\npublic_key = "{keys["vault"]}"\n[http]')
+        program.spawn(f"signer --dir vault --listen {address} --allow {keys['main']}", "signer.log")
+        program.start_node("plain")
+        program.reach("plain", 3)
+
+        node = program.start_node("main")
+        eventually("the signer answers", lambda: program.status("main")["signer"]["state"] == "active")
+        eventually("main is ready", lambda: program.status("main")["ready"])
+        suspend(node)
+        sent = program(f"tx validator add {keys['vault']} --force --no-wait --key plain/key --dir plain")
+        url = f"{program.url('plain')}/v1/transactions/{sent['id']}"
+        added_at = eventually("the key is added", lambda: fetch(url)["height"])
+        program.reach("plain", added_at + 1)
+        node.send_signal(signal.SIGCONT)
+        # From here on, the chain needs both validators.
+        program.reach("main", added_at + 4)

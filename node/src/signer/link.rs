@@ -17,7 +17,10 @@ use p2p::SecureStream;
 use std::{
     fmt, io,
     net::{TcpStream, ToSocketAddrs},
-    sync::{Mutex, MutexGuard, PoisonError},
+    sync::{
+        Mutex, MutexGuard, PoisonError,
+        atomic::{AtomicBool, Ordering},
+    },
     time::Duration,
 };
 
@@ -47,6 +50,8 @@ pub struct SignerLink {
     chain: ChainId,
     stream: Mutex<Option<SecureStream>>,
     state: Mutex<SignerState>,
+    /// Whether the signer has answered a request for a vote since this node started.
+    has_seen_vote: AtomicBool,
 }
 
 impl SignerLink {
@@ -57,6 +62,7 @@ impl SignerLink {
             chain,
             stream: Mutex::new(None),
             state: Mutex::new(SignerState::Unreachable("not asked yet".into())),
+            has_seen_vote: AtomicBool::new(false),
         }
     }
 
@@ -66,6 +72,12 @@ impl SignerLink {
 
     pub fn state(&self) -> SignerState {
         lock(&self.state).clone()
+    }
+
+    /// Whether the signer's guard may be new, and still has to learn the chain's height.
+    pub fn may_lack_floor(&self) -> bool {
+        let floor = Height::GENESIS;
+        self.state() == SignerState::Active { floor } && !self.has_seen_vote.load(Ordering::Relaxed)
     }
 
     /// Says which height the node decides next, and connects if it must. An active node gets its
@@ -159,7 +171,11 @@ impl RemoteSigner for SignerLink {
 
     fn sign(&self, asked: &Signable) -> Option<(Signable, Signature)> {
         let question = self.is_active().then(|| Question::Sign(asked.clone()))?;
-        let Answer::Signed(Some((signed, signature))) = self.ask(question)? else {
+        let answer = self.ask(question)?;
+        if matches!(asked, Signable::Vote { .. }) {
+            self.has_seen_vote.store(true, Ordering::Relaxed);
+        }
+        let Answer::Signed(Some((signed, signature))) = answer else {
             return None;
         };
         let fits = match (asked, &signed) {

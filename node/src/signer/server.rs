@@ -227,7 +227,11 @@ impl Signer {
         };
         let may_ask = is_own && self.guard.holder == Some(node);
         let before = self.guard.height;
+        let is_new = self.guard.floor.is_none();
         let admitted = may_ask.then(|| self.guard.admit(asked, self.first_height));
+        if let Some(floor) = self.guard.floor.filter(|_| is_new) {
+            tracing::info!("the guard is new, so the signer signs from height {floor} on");
+        }
         let Some(admitted) = admitted.flatten() else {
             return Ok(None);
         };

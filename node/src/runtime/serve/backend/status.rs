@@ -87,11 +87,16 @@ impl PinnedNode<'_> {
         let earliest_block = self.chain.first().searched;
         // Without peers, a node cannot know whether other validators have continued the chain.
         let cut_off = peers == 0 && tip.next_validators.len() > 1;
+        // If the key were added now, its signer would skip its first heights as a validator.
+        let prepares_signer = peers > 0
+            && !tip.is_validator(&services.id.public_key)
+            && (services.signer.as_ref()).is_some_and(|signer| signer.may_lack_floor());
         let ready = tip.has_committed()
             && sync.is_none()
             && !services.may_lag_with_peers(tip)
             && !services.diagnostics.awaits_trust_check(tip.height)
             && !cut_off
+            && !prepares_signer
             && stalled.is_none()
             && alarm.is_none()
             && services.diagnostics.went_back().is_none()
