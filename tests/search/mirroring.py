@@ -143,8 +143,14 @@ def may_lack_blocks(world: World) -> bool:
     return world.first_block > 1 or any(world.first_block_of(n) > 1 or n.backfills() for n in nodes)
 
 
-def compare_tables(world: World, mirror: Mirror) -> None:
-    """At any moment, the tables are those of one height."""
+def has_undone_rows(world: World, database: sqlite3.Connection, lacking: set[int]) -> bool:
+    """Whether the chain has gone back behind a block that a gap follows. No node can show that to a mirror."""
+    rows = database.execute("SELECT height, hash FROM blocks")
+    return any(height + 1 in lacking and hash != world.chain.blocks[height].hash for height, hash in rows)
+
+
+def compare_tables(world: World, mirror: Mirror) -> bool:
+    """At any moment, the tables are those of one height. Returns whether that includes the history."""
     with mirror.connect() as database:
         database.execute("BEGIN")
         (height,) = database.execute("SELECT height FROM mirror").fetchone()
@@ -156,11 +162,13 @@ def compare_tables(world: World, mirror: Mirror) -> None:
             for kind in ("blocks", "movements")
         )
         world.chain.advance()
-        history = true_history(world.chain, set(range(1, height + 1)) - lacking, unexecuted)
+        is_undone = has_undone_rows(world, database, lacking)
+        history = {} if is_undone else true_history(world.chain, set(range(1, height + 1)) - lacking, unexecuted)
         for query, rows in (true_state(world.chain.states[height]) | history).items():
             said, truth = Counter(database.execute(f"SELECT {query}")), Counter(rows)
             why = f"`{query}` at {height} adds {list(said - truth)!s:.350}, and lacks {list(truth - said)!s:.350}"
             expect(said == truth, Promise.MIRROR, why)
+    return not is_undone
 
 
 def verify(world: World, file: Path) -> tuple[int, Any]:
@@ -213,7 +221,11 @@ def judge_mirror(world: World) -> bool:
         is_told = "chain_went_back" in lines or "other_chain" in lines
         expect(is_told, Promise.MIRROR, f"the mirror ends on a calm network: {lines[-400:]}")
         return False
-    compare_tables(world, mirror)
+    if not compare_tables(world, mirror):
+        is_told = "mirror into a new database" in mirror.file.with_suffix(".log").read_text()
+        expect(is_told, Promise.MIRROR, "the mirror has undone rows below a gap, and does not warn")
+        mirror.kill()
+        return False
     code, answer = verify(world, mirror.file)
     expect(code == 0 and answer["ok"], Promise.MIRROR, f"`mirror verify` says {answer}")
     return True
