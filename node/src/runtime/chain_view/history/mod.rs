@@ -328,9 +328,16 @@ fn update_in_background(disk: &Index, blocks: &Blocks, signals: &UpdateSignals, 
 /// Leaves the processor to the other threads while the chain has large blocks. Its low priority alone does not do this: systems give each node
 /// of a testnet the same share.
 fn rest_while_busy(log: &LogReader, signals: &UpdateSignals, worked: Duration) {
-    let newest = log.last().and_then(|last| log.read(last).ok()?);
-    if newest.is_some_and(|record| record.payload.len() > BUSY_BLOCK_BYTES) {
-        signals.rest(worked * REST);
+    let is_busy = || {
+        let newest = log.last().and_then(|last| log.read(last).ok()?);
+        newest.is_some_and(|record| record.payload.len() > BUSY_BLOCK_BYTES)
+    };
+    // `worked` includes the time that this thread has waited for a processor. So a rest could
+    // outlast the large blocks by minutes.
+    let mut left = worked * REST;
+    while !left.is_zero() && !signals.is_stopped() && is_busy() {
+        signals.rest(left.min(LINGER));
+        left = left.saturating_sub(LINGER);
     }
 }
 
