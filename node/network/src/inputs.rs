@@ -47,8 +47,7 @@ impl NetworkCore {
                     proposal.iter().chain([&votes]),
                 ));
                 if let Some(position) = self.uplink.own_position() {
-                    self.relay
-                        .record_envelope(peers, peers.own, position, false, now);
+                    self.relay.record_envelope(peers, peers.own, position, now);
                 }
                 if let Some(block) = self.relay.commit(peers, &certificate, proposal, votes, now) {
                     self.uplink.add_block(block);
@@ -96,8 +95,7 @@ impl NetworkCore {
                     peer.record_heard(now);
                 }
                 let (address, position) = (origin.address(), FeedPosition::of_envelope(&id));
-                self.relay
-                    .record_envelope(peers, address, position, from != origin, now);
+                self.relay.record_envelope(peers, address, position, now);
                 if let Some(bytes) = bytes.filter(|_| self.uplink.relays(peers, &address)) {
                     let bytes = Arc::from(bytes);
                     let is_new = self.uplink.relay(
@@ -144,13 +142,18 @@ impl NetworkCore {
                 };
                 effects.push(NetworkEffect::AnswerTurn { ticket, bytes_max });
             }
-            NetworkInput::AnswerEnded {
+            NetworkInput::AnswerBegan {
                 peer,
                 ticket,
                 bytes,
             } => {
                 if let Some(peer) = peers.get_mut(&peer) {
-                    peer.sender.end_answer(ticket, bytes);
+                    peer.sender.begin_answer(ticket, bytes, now);
+                }
+            }
+            NetworkInput::AnswerEnded { peer, ticket } => {
+                if let Some(peer) = peers.get_mut(&peer) {
+                    peer.sender.end_answer(ticket);
                 }
             }
             NetworkInput::Fetch {
@@ -213,12 +216,7 @@ impl NetworkCore {
         if self.status.is_stalled() {
             peers.expect_traffic(now);
         }
-        for route in self
-            .relay
-            .tell_positions(peers, now)
-            .into_iter()
-            .chain(due.heartbeats)
-        {
+        for route in due.heartbeats {
             legacy::route(peers, route, effects);
         }
         effects.extend(

@@ -107,11 +107,16 @@ pub enum NetworkInput {
         /// Whether the peer is fetching a snapshot, or has just done so.
         is_for_joining: bool,
     },
+    /// The answer has been read from the disk, and has this size.
+    AnswerBegan {
+        peer: PublicKey,
+        ticket: u64,
+        bytes: u64,
+    },
     /// The answer has been written to the connection, or given up.
     AnswerEnded {
         peer: PublicKey,
         ticket: u64,
-        bytes: u64,
     },
 
     /// Fetches something in the background, until the first answer or [`NetworkEffect::GaveUp`].

@@ -13,7 +13,6 @@ pub(super) struct OpenAnswer {
     request: u64,
     /// `None` once the answer has had its turn.
     wanted: Option<Fetch>,
-    bytes: u64,
 }
 
 impl Simulation {
@@ -38,7 +37,6 @@ impl Simulation {
             asker,
             request,
             wanted: Some(wanted),
-            bytes: 0,
         };
         self.nodes[node].driver.answers.insert(ticket, open);
         self.schedule(
@@ -61,7 +59,17 @@ impl Simulation {
             return;
         };
         if let Some(wanted) = open.wanted.take() {
-            open.bytes = self.send_answer(node, open.asker, open.request, wanted, bytes_max);
+            let bytes = self.send_answer(node, open.asker, open.request, wanted, bytes_max);
+            let peer = self.nodes[open.asker].public_key;
+            self.drive_later(
+                node,
+                0,
+                NetworkInput::AnswerBegan {
+                    peer,
+                    ticket,
+                    bytes,
+                },
+            );
         }
         let is_written = !self.has_queued_answer(node, open.asker, open.request);
         let request = open.request;
@@ -79,16 +87,8 @@ impl Simulation {
         if let Some(ticket) = ended.map(|(ticket, _)| *ticket)
             && let Some(open) = answers.remove(&ticket)
         {
-            let (peer, bytes) = (self.nodes[open.asker].public_key, open.bytes);
-            self.drive_later(
-                node,
-                0,
-                NetworkInput::AnswerEnded {
-                    peer,
-                    ticket,
-                    bytes,
-                },
-            );
+            let peer = self.nodes[open.asker].public_key;
+            self.drive_later(node, 0, NetworkInput::AnswerEnded { peer, ticket });
         }
     }
 

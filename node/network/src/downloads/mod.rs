@@ -23,9 +23,8 @@ const BLOCKS_TO_TRY: u32 = 8;
 const ENVELOPES_WAIT_MAX: Duration = Duration::from_millis(125);
 /// How long a backlog of gossip is awaited while the round depends on this node's vote.
 const BACKLOG_WAIT: Duration = Duration::from_millis(300);
-/// The same once a quorum has voted. It grows up to the maximum while transactions arrive.
+/// The same once a quorum has voted.
 const BACKLOG_WAIT_AFTER_QUORUM: Duration = Duration::from_millis(900);
-const BACKLOG_WAIT_MAX: Duration = Duration::from_millis(1500);
 /// A download counts as running for this long after its last bytes.
 const DOWNLOAD_PAUSE_MAX: Duration = Duration::from_secs(3);
 /// A download that takes longer no longer explains why this node is behind.
@@ -117,7 +116,7 @@ impl Downloads {
             }
             if let Some(&since) = self.awaits_backlog.get(&key) {
                 let wait = if missing.has_quorum_support {
-                    (now - since + BACKLOG_WAIT).clamp(BACKLOG_WAIT_AFTER_QUORUM, BACKLOG_WAIT_MAX)
+                    BACKLOG_WAIT_AFTER_QUORUM
                 } else {
                     BACKLOG_WAIT
                 };

@@ -31,8 +31,9 @@ const BACKLOG_ENDS_AFTER: Duration = Duration::from_secs(1);
 /// The least size of an answer while others need the uplink, too. It takes 130 ms at 2 Mbit/s. A
 /// larger first block is sent whole.
 pub const ANSWER_BYTES: u64 = 32 << 10;
-/// A link occupies the shared window at most this long, so that a slow peer cannot block the others.
-const SHARED_FOR_MAX: Duration = Duration::from_millis(300);
+/// Bytes occupy the shared window at most as long as they take at 1 Mbit/s, so that a slow peer
+/// cannot block the others. They count as one answer at least.
+const SHARED_PER_BYTE: Duration = Duration::from_micros(8);
 
 /// How much of this node's uplink a peer may use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -104,6 +105,8 @@ pub struct Receiver {
 struct OpenAnswer {
     is_for_joining: bool,
     has_turn: bool,
+    /// 0 until it is being sent.
+    bytes: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -278,14 +281,32 @@ impl PacedLink {
         let answer = OpenAnswer {
             is_for_joining,
             has_turn: false,
+            bytes: 0,
         };
         self.answers.insert(ticket, answer);
     }
 
-    pub fn end_answer(&mut self, ticket: u64, bytes: u64) {
-        if self.answers.remove(&ticket).is_some() && bytes > 0 {
-            self.window.record_sent(bytes);
+    pub fn begin_answer(&mut self, ticket: u64, bytes: u64, now: Duration) {
+        let Some(answer) = self.answers.get_mut(&ticket) else {
+            return;
+        };
+        answer.bytes = bytes;
+        let is_for_joining = answer.is_for_joining;
+        if self.is_shared(is_for_joining) {
+            self.occupy_shared_window(bytes, now);
         }
+    }
+
+    /// A probe could overtake an answer that is still being written, so its bytes count only now.
+    pub fn end_answer(&mut self, ticket: u64) {
+        if let Some(answer) = self.answers.remove(&ticket) {
+            self.window.record_sent(answer.bytes);
+        }
+    }
+
+    fn occupy_shared_window(&mut self, bytes: u64, now: Duration) {
+        let bytes = u32::try_from(bytes.max(ANSWER_BYTES)).unwrap_or(u32::MAX);
+        self.shares_until = self.shares_until.max(now + SHARED_PER_BYTE * bytes);
     }
 
     /// Answers travel on streams of their own, so they outlive a direct stream.
@@ -303,18 +324,21 @@ impl PacedLink {
         ANSWER_BYTES * with_turn.count() as u64
     }
 
-    /// Answers use the link's own window if envelopes do, so that the peer costs one share of the
-    /// uplink in any case.
-    fn has_slot_for_envelopes(&self) -> bool {
-        let mut cursors = self.cursors.iter();
-        cursors
-            .any(|(feed, cursor)| *feed != FeedId::Blocks && cursor.priority != LinkPriority::Spare)
+    /// Whether an answer uses the shared window. It uses the link's own if envelopes do, so that
+    /// the peer costs one share of the uplink in any case. In the shared one, a joining node might
+    /// never catch up with a loaded chain.
+    fn is_shared(&self, is_for_joining: bool) -> bool {
+        let mut envelopes = self
+            .cursors
+            .iter()
+            .filter(|(feed, _)| **feed != FeedId::Blocks);
+        !is_for_joining && envelopes.all(|(_, cursor)| cursor.priority == LinkPriority::Spare)
     }
 
     /// The bytes with which this link occupies the shared window.
     pub fn shared_bytes(&self, now: Duration) -> u64 {
         if now < self.shares_until {
-            self.window.probed_in_flight() + self.reserved_bytes()
+            self.window.awaited_bytes() + self.reserved_bytes()
         } else {
             0
         }

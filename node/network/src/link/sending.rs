@@ -2,7 +2,7 @@
 
 use super::{
     ANSWER_BYTES, BACKLOG_AFTER, BACKLOG_ENDS_AFTER, FeedLog, LinkPriority, LogItem, PacedLink,
-    Receiver, SHARED_FOR_MAX, SealedEnvelope, SendContext, Transmission, log::LogEntry,
+    Receiver, SealedEnvelope, SendContext, Transmission, log::LogEntry,
 };
 use crate::{feed::FeedId, packet::Packet};
 use replica::message::GossipNotice;
@@ -20,7 +20,7 @@ impl PacedLink {
         loop {
             self.skip_known(receiver, context);
             let wants_probe = std::mem::take(&mut self.wants_probe);
-            if wants_probe || self.window.needs_probe(now) || self.blocks_shared_window(context) {
+            if wants_probe || self.window.needs_probe(now) {
                 *context.probes += 1;
                 let offset = self.own_offset(context);
                 self.window.record_probe(*context.probes, offset, now);
@@ -48,9 +48,7 @@ impl PacedLink {
         for (ticket, is_for_joining) in
             Vec::from_iter(waiting.map(|(ticket, one)| (*ticket, one.is_for_joining)))
         {
-            // In the shared window, a joining node might never catch up with a loaded chain.
-            let is_shared = !is_for_joining && !self.has_slot_for_envelopes();
-            if !self.admit(ANSWER_BYTES, is_shared, context) {
+            if !self.admit(ANSWER_BYTES, self.is_shared(is_for_joining), context) {
                 continue;
             }
             self.answers
@@ -63,13 +61,6 @@ impl PacedLink {
             };
             context.turns.push((ticket, bytes_max));
         }
-    }
-
-    /// Whether other links may have to wait for bytes that no probe follows.
-    fn blocks_shared_window(&self, context: &SendContext<'_>) -> bool {
-        context.now < self.shares_until
-            && self.window.has_unprobed_bytes()
-            && context.spare_in_flight >= Some(self.window.bytes() / 2)
     }
 
     /// Skips the items that have left their log, or all of them during a pause.
@@ -246,7 +237,7 @@ impl PacedLink {
             return false;
         }
         *shared += bytes;
-        self.shares_until = now + SHARED_FOR_MAX;
+        self.occupy_shared_window(bytes, now);
         true
     }
 

@@ -121,8 +121,11 @@ impl Window {
     }
 
     pub fn needs_probe(&self, now: Duration) -> bool {
+        self.has_unprobed_step() || self.next_probe().is_some_and(|due| now >= due)
+    }
+
+    fn has_unprobed_step(&self) -> bool {
         self.sent - self.probed >= self.step_bytes()
-            || self.next_probe().is_some_and(|due| now >= due)
     }
 
     pub const fn waits_since(&self) -> Option<Duration> {
@@ -211,13 +214,13 @@ impl Window {
         }
     }
 
-    /// The unacknowledged bytes before the last probe. Later ones stay so while the link is idle.
-    pub const fn probed_in_flight(&self) -> u64 {
-        self.probed - self.acknowledged
-    }
-
-    pub const fn has_unprobed_bytes(&self) -> bool {
-        self.sent > self.probed
+    /// The bytes that an acknowledgement will free. The last few get no probe while the link is idle.
+    pub fn awaited_bytes(&self) -> u64 {
+        if self.has_unprobed_step() {
+            self.in_flight()
+        } else {
+            self.probed - self.acknowledged
+        }
     }
 
     /// The bytes that the link's queue passes in a second. It is far too high while nothing queues.

@@ -82,7 +82,7 @@ impl Decision {
     }
 
     fn messages(&self) -> Vec<HeldMessage> {
-        let votes = HeldMessage::new(self.votes(), None, Duration::ZERO);
+        let votes = HeldMessage::new(self.votes(), None);
         self.proposal.iter().cloned().chain([votes]).collect()
     }
 }
@@ -338,7 +338,7 @@ impl Router {
         now: Duration,
     ) -> (HeldMessage, bool) {
         let about = message.height();
-        let held = HeldMessage::new(message, from, now);
+        let held = HeldMessage::new(message, from);
         let is_near = self
             .height
             .is_some_and(|at| about == at || about == at.next());

@@ -248,12 +248,7 @@ impl Uplink {
             self.flush(now);
         }
         self.update_credit(peers, now);
-        let had_backlog = validators_backlog(peers).is_some();
         self.send_on_links(peers, now);
-        if had_backlog && validators_backlog(peers).is_none() {
-            // The links without a slot have waited for this.
-            self.send_on_links(peers, now);
-        }
         self.report_rooms(peers, now);
         self.trim_logs(now);
         std::mem::take(&mut self.outgoing)
@@ -261,7 +256,8 @@ impl Uplink {
 
     fn send_on_links(&mut self, peers: &mut Peers, now: Duration) {
         let has_backlog = validators_backlog(peers).is_some();
-        let in_flight = peers.all().map(|peer| peer.sender.shared_bytes(now)).sum();
+        let sharing = peers.all().filter(|peer| !peer.is_silent());
+        let in_flight = sharing.map(|peer| peer.sender.shared_bytes(now)).sum();
         let answered = peers
             .all()
             .filter(|peer| peer.sender.has_open_answer())

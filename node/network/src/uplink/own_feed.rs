@@ -1,6 +1,6 @@
 //! Seals this node's own envelopes, and repairs their loss with announcements.
 
-use super::{NewEnvelope, Uplink, pace::CREDIT_STEP};
+use super::{NewEnvelope, Uplink};
 use crate::{
     feed::FeedPosition,
     greeting::Needs,
@@ -22,12 +22,13 @@ const FILL_BYTES: u64 = 256 << 10;
 /// The minimum time between two envelopes. Transactions that arrive in between share one. A quiet
 /// node sends each at once.
 pub(super) const COLLECT: Duration = Duration::from_millis(3);
-/// The peers that get an announcement although they lead to no validator. They take turns.
+/// The peers that get a short announcement although they are not on the usual path. They take
+/// turns. If one lacks a transaction, that path may have failed.
 const OTHERS_ANNOUNCED_TO: usize = 4;
+const SHORT_ANNOUNCEMENT_IDS_MAX: usize = 32;
 /// While transactions wait for the links, pending ones are rarely lost, and a second copy would add
 /// load. Followers then get only rare and short announcements.
 const BUSY_ANNOUNCEMENT_PAUSE: Duration = Duration::from_secs(10);
-const BUSY_ANNOUNCEMENT_IDS_MAX: usize = 32;
 
 impl Uplink {
     /// Adds transactions that the replica has released. It accepted them in `epoch`.
@@ -38,12 +39,7 @@ impl Uplink {
             self.collected_epoch = epoch;
         }
         for transaction in transactions {
-            let bytes = transaction.encoded_bytes();
-            // The others need not wait until the credit covers a large one.
-            if self.released() + bytes > self.credit && bytes > CREDIT_STEP {
-                self.flush(now);
-            }
-            self.collected_bytes += bytes;
+            self.collected_bytes += transaction.encoded_bytes();
             self.collected.push(transaction);
             if self.collected_bytes >= FILL_BYTES
                 || self.collected.len() >= ENVELOPE_TRANSACTIONS_MAX
@@ -155,11 +151,13 @@ impl Uplink {
         others.truncate(OTHERS_ANNOUNCED_TO);
         for peer in usual.into_iter().chain(others) {
             let link = &mut peer.sender;
-            let is_direct = peer.is_validator && link.priority_of(&own_feed).is_some();
-            let count = match (is_busy && !is_direct, may_be_lost) {
-                (false, _) => ids.len(),
-                (true, true) => ids.len().min(BUSY_ANNOUNCEMENT_IDS_MAX),
-                (true, false) => continue,
+            let is_usual = link.priority_of(&own_feed) == Some(LinkPriority::Validator);
+            let count = if is_usual && (peer.is_validator || !is_busy) {
+                ids.len()
+            } else if may_be_lost {
+                ids.len().min(SHORT_ANNOUNCEMENT_IDS_MAX)
+            } else {
+                continue;
             };
             link.may_ask = true;
             link.announced_at = now;

@@ -6,17 +6,13 @@ use crate::{
     packet::{Packet, RelayRoom},
     peers::{Peer, Peers},
 };
-use ledger::{
-    hash::{Address, TxId},
-    keys::PublicKey,
-    units::Power,
-};
+use ledger::{hash::TxId, keys::PublicKey, units::Power};
 use replica::{Pace, message::PROPOSAL_TRANSACTIONS_MAX};
 use std::{cmp::Reverse, time::Duration};
 
 /// The replica hears of a credit when it has changed by this much, so that an envelope has several
 /// transactions. It must be less than the smallest window, or the last change may never be told.
-pub(super) const CREDIT_STEP: u64 = WINDOW_BYTES_MIN * 3 / 4;
+const CREDIT_STEP: u64 = WINDOW_BYTES_MIN * 3 / 4;
 /// Whatever peers acknowledge, each block adds this to the credit for each millisecond since the
 /// last one. It is less than any link carries.
 const CREDIT_PER_MS: u64 = 4;
@@ -122,7 +118,7 @@ impl Uplink {
             .or_else(|| self.of_best_relay(peers, relayed))
     }
 
-    fn pace(&self, peers: &Peers, now: Duration, relayed_senders: Vec<Address>) -> Pace {
+    fn pace(&self, peers: &Peers, now: Duration) -> Pace {
         let rate = |peer: &Peer| peer.sender.window.rate(now);
         let relayed = |peer: &Peer| {
             let beyond = peer.sender.beyond(&self.own_feed, now).bytes_per_second;
@@ -146,23 +142,14 @@ impl Uplink {
         Pace {
             credit: self.credit,
             proposal_transactions_max: ids / step * step,
-            delayed_senders: delayed
-                .map(|peer| peer.address)
-                .chain(relayed_senders)
-                .collect(),
+            delayed_senders: delayed.map(|peer| peer.address).collect(),
             streams_opened: peers.streams_opened,
         }
     }
 
-    /// The pace for the replica, if it has changed enough since the last call. The envelopes of
-    /// `relayed_senders` come through relays, and may be slower than their proposals.
-    pub fn take_pace(
-        &mut self,
-        peers: &Peers,
-        now: Duration,
-        relayed_senders: Vec<Address>,
-    ) -> Option<Pace> {
-        let pace = self.pace(peers, now, relayed_senders);
+    /// The pace for the replica, if it has changed enough since the last call.
+    pub fn take_pace(&mut self, peers: &Peers, now: Duration) -> Option<Pace> {
+        let pace = self.pace(peers, now);
         let is_known = self.told.as_ref().is_some_and(|told| {
             pace.credit.abs_diff(told.credit) < CREDIT_STEP
                 && pace.proposal_transactions_max == told.proposal_transactions_max

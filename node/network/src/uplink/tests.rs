@@ -80,6 +80,13 @@ impl Scene {
         &mut self.peers.get_mut(&peer(number)).unwrap().sender
     }
 
+    /// Sends the answer whose ticket is the peer's number.
+    fn answer(&mut self, number: u8, bytes: u64) {
+        let now = self.now;
+        self.link(number).begin_answer(number.into(), bytes, now);
+        self.link(number).end_answer(number.into());
+    }
+
     fn receive(&mut self, number: u8, notice: &GossipNotice) -> bool {
         let now = self.now;
         self.link(number).receive(notice, now)
@@ -137,9 +144,7 @@ impl Scene {
     }
 
     fn pace(&mut self) -> Pace {
-        self.sender
-            .take_pace(&self.peers, self.now, Vec::new())
-            .unwrap()
+        self.sender.take_pace(&self.peers, self.now).unwrap()
     }
 
     fn unread_bytes(&self, number: u8) -> usize {
@@ -254,9 +259,7 @@ fn answers_to_followers_take_turns_and_wait_for_the_validators() {
         let [(ticket, bytes)] = std::mem::take(&mut scene.turns)[..] else {
             panic!("not one answer at a time");
         };
-        scene
-            .link(u8::try_from(ticket).unwrap())
-            .end_answer(ticket, ANSWER_BYTES);
+        scene.answer(u8::try_from(ticket).unwrap(), ANSWER_BYTES);
         scene.acknowledge(&followers);
         bytes
     };
@@ -289,6 +292,20 @@ fn a_follower_that_does_not_read_its_answer_holds_up_the_others_only_briefly() {
     let next_tick = scene.sender.next_tick(&scene.peers).unwrap();
     assert!(next_tick <= scene.now + 300 * MS);
     scene.advance(300 * MS);
+    assert_eq!(scene.turns.len(), 2);
+}
+
+#[test]
+fn a_large_answer_keeps_the_next_waiting_as_long_as_a_slow_link_needs_for_it() {
+    let mut scene = Scene::with_followers(&[LinkPriority::Spare; 2]);
+    scene.link(10).queue_answer(10, false);
+    scene.link(11).queue_answer(11, false);
+    scene.advance(MS);
+    scene.answer(10, 250_000);
+    scene.advance(MS);
+    scene.advance(1000 * MS);
+    assert_eq!(scene.turns.len(), 1);
+    scene.acknowledge(&[10]);
     assert_eq!(scene.turns.len(), 2);
 }
 

@@ -90,8 +90,8 @@ pub async fn answer(
     let slot = permit.slot().await?;
     let bytes = tasks::spawn_blocking(read_and_send).await.ok()??;
     drop(slot);
-    if let Some(mut turn) = turn {
-        turn.bytes_sent = bytes;
+    if let Some(turn) = turn {
+        turn.begin(bytes);
         ended.await;
     }
     Some(())

@@ -14,7 +14,16 @@ pub struct AnswerTurn {
     ticket: u64,
     /// The answer gets no further block or transaction once it has so many bytes.
     pub bytes_max: u64,
-    pub bytes_sent: u64,
+}
+
+impl AnswerTurn {
+    pub fn begin(&self, bytes: u64) {
+        self.driver.step(NetworkInput::AnswerBegan {
+            peer: self.peer,
+            ticket: self.ticket,
+            bytes,
+        });
+    }
 }
 
 impl NetworkDriver {
@@ -36,7 +45,6 @@ impl NetworkDriver {
             peer,
             ticket,
             bytes_max: 0,
-            bytes_sent: 0,
         };
         self.step(NetworkInput::AnswerWaits {
             peer,
@@ -56,7 +64,6 @@ impl Drop for AnswerTurn {
         self.driver.step(NetworkInput::AnswerEnded {
             peer: self.peer,
             ticket: self.ticket,
-            bytes: self.bytes_sent,
         });
     }
 }
