@@ -3,8 +3,8 @@
 //! - A peer *owes* an acknowledgement for each probe. Probes follow bulk data. They also go to the
 //!   peers that this node relies on, if those stay quiet while transactions or votes are in motion,
 //!   or a block is overdue.
-//! - A peer that owes one, and has sent nothing for half its timeout, is *late*. All other peers are then probed, which
-//!   shows who could replace it.
+//! - A peer that owes one, and has sent nothing for half its timeout, is *late*. All other peers
+//!   are then probed, which shows who could replace it. Such a *survey* is rarer if they are slow.
 //! - It is *silent* when the timeout is over, and another peer has acknowledged a probe that was sent
 //!   after it became late. So a node that is itself frozen, overloaded or cut off blames nobody.
 //! - Its next acknowledgement ends the silence. It gets new roles once it has had time to catch up.
@@ -31,8 +31,9 @@ pub const OWN_DELAY_MAX: Duration = Duration::from_millis(500);
 pub(super) struct Watch {
     /// Since when the peers that this node relies on should have sent something.
     expects_since: Option<Duration>,
-    /// When all peers were last probed.
-    surveyed_at: Duration,
+    /// When all peers were last probed, and when they may be again.
+    pub surveyed_at: Duration,
+    next_survey: Duration,
     /// When the newest probe was sent that any peer has acknowledged.
     answered_up_to: Duration,
     overloaded_at: Option<Duration>,
@@ -160,11 +161,18 @@ impl Peers {
                 }
             }
         }
-        if needs_survey && now >= watch.surveyed_at + TIMEOUT_MIN {
-            watch.surveyed_at = now;
+        if needs_survey && now >= watch.next_survey {
+            // On average, one probe is on its way. When processors are overloaded, some peer is
+            // always late, and frequent surveys would halve the throughput.
+            let mut pause = Duration::ZERO;
             for peer in self.by_address.values_mut() {
-                peer.sender.wants_probe |= peer.liveness.standing == Standing::Responsive;
+                if peer.liveness.standing == Standing::Responsive {
+                    peer.sender.wants_probe = true;
+                    pause += peer.liveness.round_trip.unwrap_or_default();
+                }
             }
+            watch.surveyed_at = now;
+            watch.next_survey = now + pause.max(TIMEOUT_MIN);
         }
         std::mem::take(&mut watch.has_changed)
     }
@@ -172,7 +180,7 @@ impl Peers {
     /// When [`Self::review`] may have work.
     pub fn next_review(&self, now: Duration) -> Option<Duration> {
         let owing = self.all().filter(|peer| !peer.is_silent());
-        let next_survey = self.watch.surveyed_at + TIMEOUT_MIN;
+        let next_survey = self.watch.next_survey;
         let deadlines = owing.filter_map(|peer| peer.deadlines(self.watch.is_congested));
         deadlines
             .flat_map(|(late_at, silent_at)| [late_at, late_at.max(next_survey), silent_at])

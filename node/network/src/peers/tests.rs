@@ -101,6 +101,25 @@ fn a_frozen_source_is_silent_after_half_a_second_and_fit_again_after_it_answers(
 }
 
 #[test]
+fn slow_peers_are_surveyed_less_often() {
+    let surveys = |round_trip| {
+        let mut watched = Watched::new();
+        let mut surveys = std::collections::BTreeSet::new();
+        for _ in 0..10 {
+            let other = watched.peers.get_mut(&link(7).key).unwrap();
+            other.liveness.round_trip = Some(round_trip);
+            watched.run(350, &[7], true);
+            surveys.insert(watched.peers.watch.surveyed_at);
+            watched.run(1, &[6, 7], false);
+            watched.source().liveness.round_trip = Some(MS);
+        }
+        surveys.len()
+    };
+    assert_eq!(surveys(MS), 10);
+    assert!(surveys(1000 * MS) <= 4);
+}
+
+#[test]
 fn a_node_that_nobody_answers_blames_nobody() {
     let mut watched = Watched::new();
     watched.run(10_000, &[], true);
