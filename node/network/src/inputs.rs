@@ -47,7 +47,8 @@ impl NetworkCore {
                     proposal.iter().chain([&votes]),
                 ));
                 if let Some(position) = self.uplink.own_position() {
-                    self.relay.record_envelope(peers, peers.own, position, now);
+                    self.relay
+                        .record_envelope(peers, peers.own, position, false, now);
                 }
                 if let Some(block) = self.relay.commit(peers, &certificate, proposal, votes, now) {
                     self.uplink.add_block(block);
@@ -95,7 +96,8 @@ impl NetworkCore {
                     peer.record_heard(now);
                 }
                 let (address, position) = (origin.address(), FeedPosition::of_envelope(&id));
-                self.relay.record_envelope(peers, address, position, now);
+                self.relay
+                    .record_envelope(peers, address, position, from != origin, now);
                 if let Some(bytes) = bytes.filter(|_| self.uplink.relays(peers, &address)) {
                     let bytes = Arc::from(bytes);
                     let is_new = self.uplink.relay(
@@ -216,7 +218,8 @@ impl NetworkCore {
         if self.status.is_stalled() {
             peers.expect_traffic(now);
         }
-        for route in due.heartbeats {
+        let positions = self.relay.tell_positions(peers, now);
+        for route in positions.into_iter().chain(due.heartbeats) {
             legacy::route(peers, route, effects);
         }
         effects.extend(

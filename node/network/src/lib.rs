@@ -198,7 +198,8 @@ impl NetworkCore {
         if !std::mem::take(&mut self.may_have_new_pace) {
             return None;
         }
-        self.uplink.take_pace(&self.peers, now)
+        self.uplink
+            .take_pace(&self.peers, now, self.relay.relayed_senders(now))
     }
 
     /// Whether an idle replica should be woken for [`Self::take_pace`].

@@ -11,6 +11,7 @@ pub use log::{FeedLog, LogItem, SealedEnvelope};
 pub use window::BYTES_MIN as WINDOW_BYTES_MIN;
 
 use crate::{
+    ANSWER_WAIT_MAX,
     feed::{FeedId, FeedPosition},
     packet::Packet,
 };
@@ -31,8 +32,8 @@ const BACKLOG_ENDS_AFTER: Duration = Duration::from_secs(1);
 /// The least size of an answer while others need the uplink, too. It takes 130 ms at 2 Mbit/s. A
 /// larger first block is sent whole.
 pub const ANSWER_BYTES: u64 = 32 << 10;
-/// Bytes occupy the shared window at most as long as they take at 1 Mbit/s, so that a slow peer
-/// cannot block the others. They count as one answer at least.
+/// Unacknowledged bytes occupy the shared window as long as they take at 1 Mbit/s. That is 0.26 s
+/// at least, and [`ANSWER_WAIT_MAX`] at most, so that a slow peer cannot block the others.
 const SHARED_PER_BYTE: Duration = Duration::from_micros(8);
 
 /// How much of this node's uplink a peer may use.
@@ -306,7 +307,8 @@ impl PacedLink {
 
     fn occupy_shared_window(&mut self, bytes: u64, now: Duration) {
         let bytes = u32::try_from(bytes.max(ANSWER_BYTES)).unwrap_or(u32::MAX);
-        self.shares_until = self.shares_until.max(now + SHARED_PER_BYTE * bytes);
+        let until = now + ANSWER_WAIT_MAX.min(SHARED_PER_BYTE * bytes);
+        self.shares_until = self.shares_until.max(until);
     }
 
     /// Answers travel on streams of their own, so they outlive a direct stream.

@@ -3,8 +3,8 @@
 //! - A peer *owes* an acknowledgement for each probe. Probes follow bulk data. They also go to the
 //!   peers that this node relies on, if those stay quiet while transactions or votes are in motion,
 //!   or a block is overdue.
-//! - A peer that owes one, and has sent nothing for half its timeout, is *late*. All other peers
-//!   are then probed, which shows who could replace it. Such a *survey* is rarer if they are slow.
+//! - A peer that owes one, and has sent nothing for half its timeout, is *late*. Other peers are
+//!   then probed, which shows who could replace it. Such a *survey* covers fewer if they are slow.
 //! - It is *silent* when the timeout is over, and another peer has acknowledged a probe that was sent
 //!   after it became late. So a node that is itself frozen, overloaded or cut off blames nobody.
 //! - Its next acknowledgement ends the silence. It gets new roles once it has had time to catch up.
@@ -31,9 +31,7 @@ pub const OWN_DELAY_MAX: Duration = Duration::from_millis(500);
 pub(super) struct Watch {
     /// Since when the peers that this node relies on should have sent something.
     expects_since: Option<Duration>,
-    /// When all peers were last probed, and when they may be again.
-    pub surveyed_at: Duration,
-    next_survey: Duration,
+    surveyed_at: Duration,
     /// When the newest probe was sent that any peer has acknowledged.
     answered_up_to: Duration,
     overloaded_at: Option<Duration>,
@@ -157,30 +155,39 @@ impl Peers {
                 Some((late_at, _)) => {
                     peer.liveness.standing = Standing::Late;
                     let matters = peer.is_relied_on() || peer.sender.backlog_since().is_some();
-                    needs_survey |= matters && watch.surveyed_at < late_at;
+                    needs_survey |=
+                        matters && watch.surveyed_at.min(watch.answered_up_to) < late_at;
                 }
             }
         }
-        if needs_survey && now >= watch.next_survey {
-            // On average, one probe is on its way. When processors are overloaded, some peer is
-            // always late, and frequent surveys would halve the throughput.
-            let mut pause = Duration::ZERO;
-            for peer in self.by_address.values_mut() {
-                if peer.liveness.standing == Standing::Responsive {
-                    peer.sender.wants_probe = true;
-                    pause += peer.liveness.round_trip.unwrap_or_default();
-                }
-            }
-            watch.surveyed_at = now;
-            watch.next_survey = now + pause.max(TIMEOUT_MIN);
+        if needs_survey && now >= watch.surveyed_at + TIMEOUT_MIN {
+            self.survey(now);
         }
-        std::mem::take(&mut watch.has_changed)
+        std::mem::take(&mut self.watch.has_changed)
+    }
+
+    /// Probes peers in turn, so that about one probe is on its way on average. When processors are
+    /// overloaded, some peer is always late, and probing all would cost a third of the throughput.
+    fn survey(&mut self, now: Duration) {
+        self.watch.surveyed_at = now;
+        let all = self.by_address.values_mut();
+        let mut peers =
+            Vec::from_iter(all.filter(|peer| peer.liveness.standing == Standing::Responsive));
+        peers.sort_by_key(|peer| peer.liveness.measured_at);
+        let mut round_trips = Duration::ZERO;
+        for peer in peers {
+            peer.sender.wants_probe = true;
+            round_trips += peer.liveness.round_trip.unwrap_or_default();
+            if round_trips >= TIMEOUT_MIN {
+                break;
+            }
+        }
     }
 
     /// When [`Self::review`] may have work.
     pub fn next_review(&self, now: Duration) -> Option<Duration> {
         let owing = self.all().filter(|peer| !peer.is_silent());
-        let next_survey = self.watch.next_survey;
+        let next_survey = self.watch.surveyed_at + TIMEOUT_MIN;
         let deadlines = owing.filter_map(|peer| peer.deadlines(self.watch.is_congested));
         deadlines
             .flat_map(|(late_at, silent_at)| [late_at, late_at.max(next_survey), silent_at])

@@ -2,7 +2,7 @@
 
 use super::{PeerLink, reputation::Reputation, standing::Liveness};
 use crate::{
-    feed::{FeedGreeting, FeedId, FeedOffer, FeedSubscription, ShortId},
+    feed::{FeedGreeting, FeedId, FeedOffer, FeedPositions, FeedSubscription, ShortId},
     greeting::Needs,
     link::{FeedShare, PacedLink},
 };
@@ -62,6 +62,8 @@ pub struct FeedRecord {
     pub told: FeedGreeting,
     pub greeted_at: Option<Duration>,
     pub has_current_offers: bool,
+    pub told_positions: FeedPositions,
+    pub told_positions_at: Duration,
 }
 
 /// The section of the status exchange. Times are in its ticks.

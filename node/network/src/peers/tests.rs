@@ -101,22 +101,22 @@ fn a_frozen_source_is_silent_after_half_a_second_and_fit_again_after_it_answers(
 }
 
 #[test]
-fn slow_peers_are_surveyed_less_often() {
-    let surveys = |round_trip| {
+fn a_survey_covers_fewer_peers_if_they_are_slow() {
+    for (round_trip, expected) in [(MS, 20), (100 * MS, 3)] {
         let mut watched = Watched::new();
-        let mut surveys = std::collections::BTreeSet::new();
-        for _ in 0..10 {
-            let other = watched.peers.get_mut(&link(7).key).unwrap();
+        let others = Vec::from_iter(7..27);
+        watched.peers.replace((6..27).map(link).collect());
+        watched.run(10, &others, false);
+        for number in &others {
+            let other = watched.peers.get_mut(&link(*number).key).unwrap();
             other.liveness.round_trip = Some(round_trip);
-            watched.run(350, &[7], true);
-            surveys.insert(watched.peers.watch.surveyed_at);
-            watched.run(1, &[6, 7], false);
-            watched.source().liveness.round_trip = Some(MS);
         }
-        surveys.len()
-    };
-    assert_eq!(surveys(MS), 10);
-    assert!(surveys(1000 * MS) <= 4);
+        let before = watched.probes;
+        watched.run(500, &others, true);
+        assert!(watched.source().is_silent());
+        // The source has got one, too.
+        assert_eq!(watched.probes - before, expected + 1);
+    }
 }
 
 #[test]

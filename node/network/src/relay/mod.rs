@@ -1,5 +1,5 @@
 //! Decides from which peer this node gets each [feed](crate::feed), and which peers get it from
-//! here. Greetings and blocks go in, and greetings and each peer's shares of the uplink come out.
+//! here. Greetings and positions go in, and greetings and each peer's shares of the uplink come out.
 //!
 //! # Protocol
 //! - A validator sends its envelopes to the validators that it is connected to. Everybody else
@@ -16,7 +16,7 @@
 //!   *upstream*, which adopts them as if its own clients had sent them.
 //!
 //! # Trust
-//! Offers are not verified, so a source is judged by what arrives. Blocks say how
+//! Offers are not verified, so a source is judged by what arrives. Blocks and other peers say how
 //! far each feed is. A source that stays behind is *suspected*, unless this node is overloaded.
 //! Paths through silent and suspected peers come last. Feeds only save traffic: a node fetches
 //! whatever they do not bring.

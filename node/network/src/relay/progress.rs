@@ -3,13 +3,18 @@
 use super::{LAG_MAX, Relay, sources::SourceKind};
 use crate::{
     feed::{FeedId, FeedPosition, FeedPositions},
+    packet::Packet,
     peers::{Peer, Peers},
+    router::Route,
 };
 use ledger::hash::Address;
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
 };
+
+/// The validators and relays that are told this node's positions in one second.
+const TOLD_PER_SECOND: usize = 4;
 
 /// A position that a feed should reach.
 #[derive(Clone, Copy, Debug)]
@@ -23,6 +28,8 @@ struct Expectation {
 pub(super) struct FeedProgress {
     arrived: FeedPositions,
     advanced_at: BTreeMap<FeedId, Duration>,
+    /// When an envelope has last come from another node than its origin.
+    relayed_at: BTreeMap<Address, Duration>,
     /// The feeds that have advanced since the last block.
     advanced: BTreeSet<FeedId>,
     expected: BTreeMap<FeedId, Expectation>,
@@ -34,6 +41,8 @@ impl FeedProgress {
     pub fn retain(&mut self, peers: &Peers) {
         self.arrived.retain(|feed, _| peers.has_feed(feed));
         self.advanced_at.retain(|feed, _| peers.has_feed(feed));
+        self.relayed_at
+            .retain(|origin, _| peers.is_validator(origin));
     }
 
     pub fn has_reached(&self, feed: &FeedId, position: FeedPosition) -> bool {
@@ -86,12 +95,23 @@ impl Relay {
         peers: &Peers,
         origin: Address,
         position: FeedPosition,
+        is_relayed: bool,
         now: Duration,
     ) {
         if peers.is_validator(&origin) {
             self.progress
                 .record(FeedId::Envelopes(origin), position, now);
+            if is_relayed {
+                self.progress.relayed_at.insert(origin, now);
+            }
         }
+    }
+
+    /// The validators whose envelopes are arriving through relays.
+    pub fn relayed_senders(&self, now: Duration) -> Vec<Address> {
+        let all = self.progress.relayed_at.iter();
+        let active = all.filter(|(_, at)| now < **at + LAG_MAX / 2);
+        active.map(|(origin, _)| *origin).collect()
     }
 
     /// Where a new source should begin.
@@ -109,12 +129,18 @@ impl Relay {
         }
     }
 
-    /// A validator skips envelopes whose transactions this node has from a follower, and only
-    /// sends their position.
+    /// Handles [`Packet::Positions`].
     pub fn receive_positions(&mut self, peer: &Peer, positions: &FeedPositions, now: Duration) {
-        let feed = FeedId::Envelopes(peer.address);
-        if let Some(position) = positions.get(&feed).filter(|_| peer.is_validator) {
-            self.progress.record(feed, *position, now);
+        let of_peer = FeedId::Envelopes(peer.address);
+        let is_trusted = peer.leads_to_validator() || peer.link.is_configured;
+        if peer.is_validator
+            && let Some(position) = positions.get(&of_peer)
+        {
+            // The validator skips envelopes whose transactions this node has from a follower.
+            self.progress.record(of_peer, *position, now);
+        }
+        if is_trusted {
+            self.expect_positions(positions, now);
         }
     }
 
@@ -150,5 +176,37 @@ impl Relay {
                 self.suspect_source(peers, feed, now);
             }
         }
+    }
+
+    /// Validators and their relays get no feed of blocks, and learn from these packets whether
+    /// their sources lag. Call this each second.
+    pub fn tell_positions(&self, peers: &mut Peers, now: Duration) -> Vec<Route> {
+        let arrived = &self.progress.arrived;
+        let mut peers = Vec::from_iter(
+            peers
+                .listeners_mut()
+                .filter(|peer| peer.leads_to_validator()),
+        );
+        peers.sort_by_key(|peer| peer.feeds.told_positions_at);
+        let tell = |peer: &mut Peer| {
+            let offered = peer
+                .feeds
+                .told
+                .offers
+                .keys()
+                .filter(|feed| peer.lacks(feed));
+            let positions: FeedPositions = offered
+                .filter_map(|feed| Some((*feed, *arrived.get(feed)?)))
+                .collect();
+            if positions == peer.feeds.told_positions {
+                return None;
+            }
+            peer.feeds.told_positions = positions.clone();
+            peer.feeds.told_positions_at = now;
+            let packet = Packet::Positions(positions).into();
+            Some(Route::Direct(vec![peer.link.key], vec![packet]))
+        };
+        let routes = peers.into_iter().filter_map(tell);
+        routes.take(TOLD_PER_SECOND).collect()
     }
 }

@@ -168,8 +168,8 @@ fn a_source_that_stays_behind_is_replaced_unless_this_node_is_overloaded() {
         let now = relays.now;
         let (relay, peers) = relays.node(node);
         let positions = [(feed(1), position(sequence))].into();
-        relay.expect_positions(&positions, now);
-        relay.record_envelope(peers, key(1).address(), position(arrived), now);
+        relay.receive_positions(peers.get(&link(2).key).unwrap(), &positions, now);
+        relay.record_envelope(peers, key(1).address(), position(arrived), true, now);
         relay.record_answer(&Fetched::Bodies(Vec::new()), now + REVIEW_EVERY);
         if is_overloaded {
             peers.record_overload(now);

@@ -248,7 +248,12 @@ impl Uplink {
             self.flush(now);
         }
         self.update_credit(peers, now);
+        let had_backlog = validators_backlog(peers).is_some();
         self.send_on_links(peers, now);
+        if had_backlog && validators_backlog(peers).is_none() {
+            // The links without a slot have waited for this.
+            self.send_on_links(peers, now);
+        }
         self.report_rooms(peers, now);
         self.trim_logs(now);
         std::mem::take(&mut self.outgoing)

@@ -27,7 +27,7 @@ pub(super) const COLLECT: Duration = Duration::from_millis(3);
 const OTHERS_ANNOUNCED_TO: usize = 4;
 const SHORT_ANNOUNCEMENT_IDS_MAX: usize = 32;
 /// While transactions wait for the links, pending ones are rarely lost, and a second copy would add
-/// load. Followers then get only rare and short announcements.
+/// load. Followers then get only short announcements, and only this often.
 const BUSY_ANNOUNCEMENT_PAUSE: Duration = Duration::from_secs(10);
 
 impl Uplink {

@@ -6,7 +6,11 @@ use crate::{
     packet::{Packet, RelayRoom},
     peers::{Peer, Peers},
 };
-use ledger::{hash::TxId, keys::PublicKey, units::Power};
+use ledger::{
+    hash::{Address, TxId},
+    keys::PublicKey,
+    units::Power,
+};
 use replica::{Pace, message::PROPOSAL_TRANSACTIONS_MAX};
 use std::{cmp::Reverse, time::Duration};
 
@@ -118,7 +122,7 @@ impl Uplink {
             .or_else(|| self.of_best_relay(peers, relayed))
     }
 
-    fn pace(&self, peers: &Peers, now: Duration) -> Pace {
+    fn pace(&self, peers: &Peers, now: Duration, relayed_senders: Vec<Address>) -> Pace {
         let rate = |peer: &Peer| peer.sender.window.rate(now);
         let relayed = |peer: &Peer| {
             let beyond = peer.sender.beyond(&self.own_feed, now).bytes_per_second;
@@ -142,14 +146,23 @@ impl Uplink {
         Pace {
             credit: self.credit,
             proposal_transactions_max: ids / step * step,
-            delayed_senders: delayed.map(|peer| peer.address).collect(),
+            delayed_senders: delayed
+                .map(|peer| peer.address)
+                .chain(relayed_senders)
+                .collect(),
             streams_opened: peers.streams_opened,
         }
     }
 
-    /// The pace for the replica, if it has changed enough since the last call.
-    pub fn take_pace(&mut self, peers: &Peers, now: Duration) -> Option<Pace> {
-        let pace = self.pace(peers, now);
+    /// The pace for the replica, if it has changed enough since the last call. The envelopes of
+    /// `relayed_senders` come through relays, and may be slower than their proposals.
+    pub fn take_pace(
+        &mut self,
+        peers: &Peers,
+        now: Duration,
+        relayed_senders: Vec<Address>,
+    ) -> Option<Pace> {
+        let pace = self.pace(peers, now, relayed_senders);
         let is_known = self.told.as_ref().is_some_and(|told| {
             pace.credit.abs_diff(told.credit) < CREDIT_STEP
                 && pace.proposal_transactions_max == told.proposal_transactions_max

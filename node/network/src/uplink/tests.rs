@@ -144,7 +144,9 @@ impl Scene {
     }
 
     fn pace(&mut self) -> Pace {
-        self.sender.take_pace(&self.peers, self.now).unwrap()
+        self.sender
+            .take_pace(&self.peers, self.now, Vec::new())
+            .unwrap()
     }
 
     fn unread_bytes(&self, number: u8) -> usize {
@@ -293,6 +295,13 @@ fn a_follower_that_does_not_read_its_answer_holds_up_the_others_only_briefly() {
     assert!(next_tick <= scene.now + 300 * MS);
     scene.advance(300 * MS);
     assert_eq!(scene.turns.len(), 2);
+
+    let now = scene.now;
+    scene.link(11).begin_answer(11, 4 << 20, now);
+    scene.link(10).end_answer(10);
+    scene.link(10).queue_answer(12, false);
+    scene.advance(crate::ANSWER_WAIT_MAX);
+    assert_eq!(scene.turns.len(), 3);
 }
 
 #[test]
