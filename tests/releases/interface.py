@@ -45,7 +45,7 @@ def observe(binary: Path, source: Path) -> Interface:
 
 def commands(binary: Path, *words: str) -> Interface:
     """Walks through the help. A flag that takes a value ends with `=`."""
-    text = subprocess.check_output([binary, *words, "-h"], text=True)
+    text = subprocess.check_output([binary, *words, "-h" if words else "--help"], text=True)
     names = set()
     for short, flag, value, rest in re.findall(r"^ +(?:(-\w), )?(--[\w-]+)( <)?(.*)", text, re.MULTILINE):
         names |= {short, flag + ("=" if value else ""), *re.findall(r"\[env: (\w+)", rest)} - {""}

@@ -165,6 +165,21 @@ def join(world: World) -> None:
     world.close_libraries()
 
 
+@step(1, lambda world: may_join(world) and world.net.is_testnet and world.is_calm())
+def join_and_leave(world: World) -> None:
+    """Afterwards, `check_health` finds no trace of the node."""
+    world.settle()
+    name, home = world.new_folder("guest").name, world.net.home
+    world.note(f"testnet add {name}, and testnet remove {name}")
+    succeed(world.program, "testnet", "add", name, "--timeout", 100, "--dir", home)
+    succeed(world.program, "testnet", "remove", name, "--dir", home)
+    code, pending = command(world.program, "query", "pending", "--dir", home)
+    asked = [node["name"] for node in pending.get("nodes", ())]
+    expect(code == 0 and name not in asked, Promise.HEALTH, f"{name} is still there: {pending!s:.500}")
+    for one in pending["transactions"]:
+        expect(one["id"] not in world.chain.executed, Promise.READ, f"{one['id']} is committed, and still pending")
+
+
 def outside_node(world: World, folder: Path, only_peers: Sequence[Node] = ()) -> Node:
     """Creates a node with a folder of its own, at the edge of the network unless it gets `only_peers`."""
     options = addresses(world.program.reserve_ports(), [node.port for node in only_peers or world.net.gateways()])

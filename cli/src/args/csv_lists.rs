@@ -36,6 +36,10 @@ impl Command {
                 ),
                 QueryCommand::History(_) => ("transactions", TRANSACTIONS),
                 QueryCommand::Block { .. } => ("transactions_detail", TRANSACTIONS),
+                QueryCommand::Pending => (
+                    "transactions",
+                    &["id", "sender", "nonce", "nodes", "operations"],
+                ),
                 QueryCommand::Statement(_) => ("lines", STATEMENT),
                 QueryCommand::Validators => {
                     ("validators", &["name", "address", "power", "public_key"])

@@ -28,6 +28,9 @@ use std::{
 /// Help heading of the options that every command accepts.
 const GLOBAL_OPTIONS: &str = "Global options";
 
+/// Longer lines are hard to read.
+const HELP_COLUMNS_MAX: usize = 100;
+
 /// The README's steps. They have no comments, which an interactive zsh would take for arguments.
 const FIRST_STEPS: &str = "\
 Run four validators, pay, sync a fifth node from a snapshot, and compare them:
@@ -48,8 +51,9 @@ With nodes on other hosts:
 
 Run `tintype help COMMAND` for details on a command.
 
-Exit codes: 0 success; 1 error; 2 invalid usage; 3 rejected by the ledger, or not found;
-4 nodes disagree or verification failed; 5 node unreachable; 130 interrupted.";
+Exit codes: 0 success; 1 error; 2 invalid usage; 3 rejected by the ledger, or
+not found; 4 nodes disagree or verification failed; 5 node unreachable;
+130 interrupted.";
 
 /// A peer-to-peer ledger node with provable snapshots
 #[derive(Debug, Parser)]
@@ -58,7 +62,7 @@ Exit codes: 0 success; 1 error; 2 invalid usage; 3 rejected by the ledger, or no
     version = crate::output::version::TEXT.as_str(),
     propagate_version = true,
     after_help = format!("{FIRST_STEPS}\n\n{FURTHER_HELP}"),
-    max_term_width = 100
+    term_width = 0
 )]
 pub struct Cli {
     /// Print the result as one JSON document
@@ -98,6 +102,11 @@ pub struct Cli {
     pub command: Command,
 }
 
+/// The width to wrap the help at. In a pipe it is not wrapped, so that `grep` finds whole entries.
+fn help_columns() -> Option<usize> {
+    Some(Output::new(false).columns()?.min(HELP_COLUMNS_MAX))
+}
+
 fn end_without_scratch(error: &ScratchError) -> ! {
     let failure = Failure::failed(error.code(), error.to_string())
         .help("allow more memory with --state-memory, or name another folder in TMPDIR");
@@ -119,12 +128,18 @@ impl Cli {
             Ok::<_, Infallible>(text.to_owned())
         };
         // A man page shows only `after_help`, so the first steps move to the top here.
-        let command = groups::with_grouped_commands(Self::command())
+        let words = Vec::from_iter(words.into_iter().map(Into::into));
+        let command = match words.iter().any(|word| word == "--help" || word == "help") {
+            true => groups::with_grouped_commands(Self::command(), help_columns()),
+            false => groups::with_summary(Self::command()),
+        };
+        let command = command
+            .term_width(help_columns().unwrap_or(0))
             .before_help(FIRST_STEPS)
             .after_help(FURTHER_HELP);
         let mut command =
             numbers::with_grouped_digits(command).mut_arg("node", |arg| arg.value_parser(collect));
-        let words = hyphens::attach_texts(words.into_iter().map(Into::into), &command);
+        let words = hyphens::attach_texts(words.into_iter(), &command);
         let matches = command
             .try_get_matches_from_mut(&words)
             .map_err(|error| suggestions::with_nested_commands(error, &command, &words))?;

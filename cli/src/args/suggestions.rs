@@ -32,6 +32,8 @@ const SYNONYMS: &[(Option<&str>, &str, &str)] = &[
     (Some("picture"), "take save create", "snapshot take"),
     (Some("testnet"), "create init new run", "testnet"),
     (Some("testnet"), "ls list ps", "testnet status"),
+    (Some("testnet"), "rm delete", "testnet remove NAME"),
+    (None, "mempool", "query pending"),
     (Some("testnet"), "reset", "testnet --fresh"),
     (Some("verify"), "snapshot archive", "snapshot verify latest"),
     (Some("keys"), "create generate new", "keys add"),
@@ -49,7 +51,18 @@ const SYNONYMS: &[(Option<&str>, &str, &str)] = &[
     (None, "pay send", "tx transfer"),
 ];
 
+/// Commands for one node of a testnet, and the command that does it for all.
+const FOR_ALL_NODES: [(&str, &str); 2] = [("stop", "down"), ("start", "up")];
+
 pub(super) fn with_nested_commands(error: Error, cli: &Command, typed: &[OsString]) -> Error {
+    let has = |word: &str| typed.iter().any(|other| other == word);
+    if error.kind() == ErrorKind::MissingRequiredArgument
+        && has("testnet")
+        && let Some((one, all)) = FOR_ALL_NODES.into_iter().find(|(one, _)| has(one))
+    {
+        let tip = format!("to {one} all nodes, run `tintype testnet {all}`");
+        return with_tips(error, vec![tip.into()]);
+    }
     let word = match error.get(ContextKind::InvalidSubcommand) {
         Some(ContextValue::String(word)) if error.kind() == ErrorKind::InvalidSubcommand => word,
         _ => return error,

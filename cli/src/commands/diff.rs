@@ -3,7 +3,12 @@
 use crate::{
     failure::{Exit, Failure, Result},
     names::Names,
-    nodes::{Selection, context::Context, proofs::proof_checker},
+    nodes::{
+        Selection,
+        context::Context,
+        proofs::proof_checker,
+        status::{NodeStatus, Poller, State},
+    },
     output::table::short,
     text::differences::Differences,
 };
@@ -24,7 +29,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Args)]
 pub struct DiffArgs {
-    /// Names or URLs of two nodes, here or in --node. One is compared with the node in --dir
+    /// Names or URLs of two nodes, here or in --node. One is compared with the node in --dir, or else with one that agrees with the chain
     #[arg(value_name = "NODE", num_args = 0..=2)]
     pub nodes: Vec<String>,
     /// Height to compare [default: the latest height at which a node noticed a difference, or else the latest that both have]
@@ -129,10 +134,30 @@ fn two_nodes(context: &Context, args: &DiffArgs) -> Result<[String; 2]> {
             nodes.insert(0, own);
         }
     }
+    if let [only] = nodes.as_slice()
+        && let Some(other) = healthy_peer(context, only)
+    {
+        nodes.insert(0, other);
+    }
     nodes.try_into().map_err(|nodes: Vec<String>| {
         Failure::usage(format!("`diff` compares two nodes, not {}", nodes.len()))
             .help("name two, as in `tintype diff paris rome`; `tintype verify roots` compares all")
     })
+}
+
+/// A node besides `given` that has the whole state, and agrees with the chain.
+fn healthy_peer(context: &Context, given: &str) -> Option<String> {
+    let url = context
+        .client_for(given)
+        .ok()
+        .map(|node| node.url().to_owned());
+    let status = Poller::of(&context.dir, Vec::new()).patient().poll().ok()?;
+    let is_other = |node: &NodeStatus| node.name != given && node.http != url;
+    let healthy = status.nodes.into_iter().filter(|node| {
+        node.state == State::Running && node.verdict.agrees() && node.spaces.is_empty()
+    });
+    let best = healthy.filter(is_other).min_by_key(|node| !node.ready)?;
+    Some(best.name)
 }
 
 /// The heights to compare, best first: those at which the nodes noticed a difference, latest first, and then the latest height that both

@@ -5,6 +5,7 @@ use crate::{
     names::{Names, is_ambiguous_name, passphrase},
     nodes::context::Context,
     output::table::{fields, table},
+    testnet::Testnet,
 };
 use clap::Subcommand;
 use ledger::{
@@ -136,6 +137,7 @@ pub fn run(context: &Context, command: &KeysCommand) -> Result {
             let (file, account) = (client_key(&names, name)?, names.address(account)?);
             let own = names.identity(name)?.0.address();
             link_account(&file, Some(account).filter(|account| *account != own))?;
+            publish_name(context);
             show(context, &names, name)
         }
         KeysCommand::List => list(context, &names),
@@ -213,9 +215,18 @@ fn store(context: &Context, (name, file): (&str, &Path), key: &SecretKey, text: 
             .map_err(|e| Failure::io("cannot create the folder", dir, &e))?;
     }
     create_key_file(file, key, text)?;
+    publish_name(context);
     let info = KeyInfo::of(name, key);
     context.out.result(&info, || info.text());
     Ok(())
+}
+
+/// The key is stored, so nothing may fail the command now.
+fn publish_name(context: &Context) {
+    if let Err(failure) = Testnet::at(&context.dir).publish_accounts() {
+        let note = format!("warning: the explorer cannot show this name: {failure}");
+        context.out.note(&note);
+    }
 }
 
 /// Leaves no key without its link, since it would stand for another account.

@@ -26,7 +26,6 @@ use ledger::{
 use node::config::{KeyFile, NodeDir, is_name, read_key};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs,
     path::{Path, PathBuf},
     sync::OnceLock,
 };
@@ -166,16 +165,7 @@ impl Names {
     }
 
     pub fn client_keys(&self) -> Result<Vec<String>> {
-        let dir = self.testnet.keys_dir();
-        if !dir.exists() {
-            return Ok(Vec::new());
-        }
-        let read = fs::read_dir(&dir).map_err(|e| Failure::io("cannot read", &dir, &e))?;
-        let names = read.flatten().filter(|entry| entry.path().is_file());
-        let names = names.map(|entry| entry.file_name().to_string_lossy().into_owned());
-        let mut names: Vec<String> = names.filter(|name| is_name(name)).collect();
-        names.sort();
-        Ok(names)
+        self.testnet.client_keys()
     }
 
     /// The key with this name, address or public key.
@@ -422,11 +412,7 @@ impl Names {
         for Member { name, dir } in self.testnet.members()? {
             known.extend(dir.key().ok().map(|key| (name, key.address())));
         }
-        for name in self.client_keys()? {
-            let file = KeyFile::read(&self.testnet.keys_dir().join(&name));
-            let identity = file.and_then(|file| file.identity()).ok().flatten();
-            known.extend(identity.map(|(_, account)| (name, account)));
-        }
+        known.extend(self.testnet.client_accounts()?);
         Ok(known)
     }
 }

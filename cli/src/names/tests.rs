@@ -3,6 +3,7 @@
 use super::{typed::TypedIdentities, *};
 use ledger::test_chain::key;
 use node::config::{Config, write_key};
+use std::fs;
 
 /// Key 1 is the client `erin`, and key 2 the node `node4`.
 fn folder() -> (tempfile::TempDir, Names) {

@@ -27,6 +27,7 @@ pub mod remedies;
 pub mod roots;
 pub mod saved_proof;
 pub mod sender;
+pub(crate) mod snapshot_wait;
 pub mod status;
 #[cfg(test)]
 mod tests;

@@ -4,8 +4,13 @@ use crate::{
     failure::Result,
     output::{Output, table::visible},
 };
-use client::ProofChecker;
-use ledger::{block::CertifiedHeader, hash::Address};
+use client::{Client, ProofChecker, TrustPath, light_block};
+use ledger::{
+    block::{CertifiedHeader, Header},
+    certificate::Certificate,
+    hash::Address,
+    units::Height,
+};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -20,6 +25,51 @@ pub enum AbsentEntry {
     Space { space: String },
     Record { space: String, key_hex: String },
     Reference { account: Address, reference: String },
+}
+
+/// A header with what verifies it offline.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct SavedHeader {
+    pub header: Header,
+    pub certificate: Certificate,
+    pub trust_path: Option<TrustPath>,
+}
+
+impl SavedHeader {
+    /// `None` if the node has pruned the block, or has joined after it.
+    pub fn get(
+        checker: &ProofChecker<'_>,
+        client: &Client,
+        height: Height,
+    ) -> Result<Option<Self>> {
+        let block = match light_block(client, &height.to_string()) {
+            Err(error) if ["pruned", "not_found"].contains(&&*error.code) => return Ok(None),
+            found => found?,
+        };
+        if block.header.height != height {
+            return Err(checker
+                .invalid_answer("it is another block than requested")
+                .into());
+        }
+        let mut saved = Self {
+            header: block.header,
+            certificate: block.certificate,
+            trust_path: None,
+        };
+        saved.trust_path = match checker.trust_path(saved.certified()) {
+            // A header on the way is pruned.
+            Err(error) if error.code == "unverified" => return Ok(None),
+            found => Some(found?),
+        };
+        Ok(Some(saved))
+    }
+
+    pub fn certified(&self) -> CertifiedHeader {
+        CertifiedHeader {
+            header: self.header.clone(),
+            certificate: self.certificate.clone(),
+        }
+    }
 }
 
 /// The header that an answer rests on, unverified. An answer about the genesis state has none.

@@ -107,7 +107,7 @@ impl Output {
     pub fn redraw(self, lines_before: usize, text: &str) {
         let mut screen = String::new();
         if lines_before > 0 {
-            screen.push_str(&format!("\x1b[{lines_before}A"));
+            screen.push_str(&format!("\r\x1b[{lines_before}A"));
         }
         for line in text.lines() {
             screen.push_str("\x1b[2K");

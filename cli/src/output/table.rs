@@ -36,6 +36,32 @@ pub fn or_dash<T: ToString>(value: Option<T>) -> String {
     value.map_or_else(|| "-".into(), |v| v.to_string())
 }
 
+/// Breaks a sentence at spaces, and within words that are too long.
+pub(crate) fn wrap(text: &str, columns: usize) -> Vec<String> {
+    // Characters beyond ASCII may take two columns.
+    let cells = |c: char| if c.is_ascii() { 1 } else { 2 };
+    let mut lines = Vec::new();
+    let mut rest = text;
+    loop {
+        let mut used = 0;
+        let beyond = rest.char_indices().find(|&(at, c)| {
+            used += cells(c);
+            at > 0 && used > columns
+        });
+        let Some((end, next)) = beyond else {
+            lines.push(rest.to_owned());
+            return lines;
+        };
+        let space = rest[..end].rfind(' ').filter(|&at| at > 0 && next != ' ');
+        let (line, after) = rest.split_at(space.unwrap_or(end));
+        lines.push(line.trim_end().to_owned());
+        rest = after.trim_start();
+        if rest.is_empty() {
+            return lines;
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -155,6 +155,7 @@ fn assign_ports(out: Output, testnet: &Testnet, members: &[Member]) -> Result {
             ));
         }
     }
+    testnet.publish_accounts()?;
     for name in network_config::update_peers(testnet)? {
         out.note(&format!(
             "{name} still dials the old port of a sentry; run `tintype testnet restart {name}`"

@@ -42,11 +42,22 @@ impl Layout {
     }
 
     pub(super) fn save(&self, testnet: &Testnet) -> Result {
-        if self.has_sentries() {
-            let text = serde_json::to_vec_pretty(&self.sentries).unwrap_or_default();
-            write_atomic(&testnet.dir().join(SENTRIES_FILE), &text)?;
+        let file = testnet.dir().join(SENTRIES_FILE);
+        if !self.has_sentries() {
+            return super::remove(&file);
         }
-        Ok(())
+        let text = serde_json::to_vec_pretty(&self.sentries).unwrap_or_default();
+        Ok(write_atomic(&file, &text)?)
+    }
+
+    pub(super) fn forget(&mut self, validator: &str) {
+        self.sentries.remove(validator);
+    }
+
+    /// The validator that is behind a sentry.
+    pub fn guarded_by(&self, sentry: &str) -> Option<&str> {
+        let (validator, _) = self.sentries.iter().find(|(_, one)| *one == sentry)?;
+        Some(validator)
     }
 
     /// Puts a validator behind a sentry, and returns the sentry's name.
@@ -66,7 +77,7 @@ impl Layout {
     }
 
     pub fn is_sentry(&self, name: &str) -> bool {
-        self.sentries.values().any(|sentry| sentry == name)
+        self.guarded_by(name).is_some()
     }
 
     /// Whether `from` has `to` in its list of peers.

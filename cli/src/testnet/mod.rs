@@ -4,6 +4,7 @@
 //! TESTNET/
 //!   genesis.json   the chain's genesis
 //!   keys/NAME      client keys, mode 0600
+//!   accounts.json  the accounts of these keys, see [`accounts`]
 //!   faults.json    the partition and the slow links, while there are any
 //!   sentries.json  each validator's sentry, if it has one, see [`layout`]
 //!   launcher.lock  held by the launcher while it runs in the foreground
@@ -15,6 +16,7 @@
 //! The folders alone determine which nodes exist. Whether a node is running follows from a lock in its folder. The
 //! testnet's folder is locked while nodes are added, or while their ports and peers are changed.
 
+pub mod accounts;
 pub mod copy;
 pub mod create;
 pub(crate) mod fork;
@@ -25,14 +27,18 @@ pub mod network_config;
 pub mod ports;
 pub mod process;
 pub mod readiness;
+pub(crate) mod removal;
 pub mod saved;
 pub mod twin;
 
 use crate::failure::{Exit, Failure, Result};
 use client::api::{Partition, TestnetFault};
 use ledger::genesis::Genesis;
-use node::config::{ConfigError, FAULTS_FILE, NodeDir, read_faults, read_genesis_as_client};
+use node::config::{
+    ACCOUNTS_FILE, ConfigError, FAULTS_FILE, NodeDir, read_faults, read_genesis_as_client,
+};
 use recovery::restore_report::REPORT_FILE;
+use serde::Deserialize;
 use std::{
     fs, io,
     path::{Path, PathBuf},
@@ -47,7 +53,9 @@ pub const ORIGINALS: &str = "protocol-2";
 const SENDING: &str = "sending";
 const OWN_FOLDERS: [&str; 5] = ["keys", SENDING, STAGING, ORIGINALS, saved::SAVED];
 /// A file that ends in `.new` is left by a crash while it is written.
-const OWN_FILES: [&str; 9] = [
+const OWN_FILES: [&str; 11] = [
+    ACCOUNTS_FILE,
+    "accounts.json.new",
     layout::SENTRIES_FILE,
     "sentries.json.new",
     FAULTS_FILE,
@@ -152,7 +160,8 @@ impl Testnet {
         NodeDir::new(self.dir.join(name))
     }
 
-    /// The nodes sorted by name, with `node2` before `node10`, and the sentries last.
+    /// The validators of the genesis, then the other nodes, and the sentries last. Each part is
+    /// sorted by name, with `node2` before `node10`. So a new node displaces none with more history.
     ///
     /// # Errors
     /// If the folder cannot be read.
@@ -164,8 +173,23 @@ impl Testnet {
                 members.push(Member { name, dir });
             }
         }
-        members.sort_by_key(|m| natural_sort_key(&m.name));
+        let first = self.first_validators().unwrap_or_default();
+        members.sort_by_key(|m| sort_key(&m.name, &first));
         Ok(members)
+    }
+
+    /// The names in the genesis, which may be of any version, or missing.
+    fn first_validators(&self) -> Option<Vec<String>> {
+        #[derive(Deserialize)]
+        struct Named {
+            name: String,
+        }
+        #[derive(Deserialize)]
+        struct Outline {
+            validators: Vec<Named>,
+        }
+        let outline: Outline = serde_json::from_slice(&fs::read(self.genesis_file()).ok()?).ok()?;
+        Some(outline.validators.into_iter().map(|v| v.name).collect())
     }
 
     /// The nodes that are not validators of the genesis.
@@ -233,6 +257,23 @@ impl Testnet {
     }
 }
 
+/// Describes a fault. A partition also names the `nodes` that are in none of its groups.
+pub fn describe_fault<'a>(fault: &TestnetFault, nodes: impl Iterator<Item = &'a str>) -> String {
+    let mut fault = fault.clone();
+    // A single group is described as apart from all other nodes.
+    if let TestnetFault::Partition(partition) = &mut fault
+        && partition.groups.len() > 1
+    {
+        let named = partition.groups.concat();
+        let others = nodes
+            .map(str::to_owned)
+            .filter(|node| !named.contains(node));
+        let others = Some(Vec::from_iter(others)).filter(|others| !others.is_empty());
+        partition.groups.extend(others);
+    }
+    fault.to_string()
+}
+
 /// Whether a partition cuts at least one direction between two nodes.
 pub fn separates(partition: &Partition, a: &str, b: &str) -> bool {
     partition.blocks(a, b) || partition.blocks(b, a)
@@ -284,14 +325,15 @@ fn is_reserved(name: &str) -> bool {
     OWN_FOLDERS.contains(&&*name) || OWN_FILES.contains(&&*name)
 }
 
-/// A sort key that orders numbers at the end of names by their value.
-fn natural_sort_key(name: &str) -> (bool, String, u64, String) {
+/// See [`Testnet::members`]. A sentry has the place of its validator among the sentries.
+fn sort_key(name: &str, first_validators: &[String]) -> (bool, bool, String, u64, String) {
     let guarded = name.strip_suffix(layout::SENTRY_SUFFIX);
     let name = guarded.unwrap_or(name);
     let stem = name.trim_end_matches(|c: char| c.is_ascii_digit());
     let number = name.get(stem.len()..).and_then(|n| n.parse().ok());
+    let is_added = !first_validators.iter().any(|first| first == name);
     let (stem, name) = (stem.to_owned(), name.to_owned());
-    (guarded.is_some(), stem, number.unwrap_or(0), name)
+    (guarded.is_some(), is_added, stem, number.unwrap_or(0), name)
 }
 
 /// The failure for a node that must be running, but is not.

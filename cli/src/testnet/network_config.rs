@@ -9,7 +9,7 @@ use super::{
 use crate::failure::{Failure, Result};
 use client::api::NetworkNode;
 use ledger::keys::PublicKey;
-use node::config::{Config, write_testnet_nodes};
+use node::config::{Config, read_testnet_nodes, write_testnet_nodes};
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::{Ipv4Addr, SocketAddr},
@@ -118,10 +118,12 @@ pub fn update_peers(testnet: &Testnet) -> Result<Vec<String>> {
         }
         configs.push((member, config));
     }
+    let former = former_nodes(testnet)?;
+    let former = Vec::from_iter(former.values().map(peer_id));
     write_nodes(&configs)?;
     for (member, mut config) in configs {
-        let is_in_testnet =
-            |peer: &String| known.values().any(|(id, _)| peer.ends_with(id.as_str()));
+        let ids = known.values().map(|(id, _)| id).chain(&former);
+        let is_in_testnet = |peer: &String| ids.clone().any(|id| peer.ends_with(id.as_str()));
         let mut peers: Vec<String> = config
             .p2p
             .peers
@@ -147,6 +149,18 @@ pub fn update_peers(testnet: &Testnet) -> Result<Vec<String>> {
         }
     }
     Ok(outdated)
+}
+
+/// The nodes that the others still list although their folders are gone, with their keys.
+pub fn former_nodes(testnet: &Testnet) -> Result<BTreeMap<String, PublicKey>> {
+    let members = testnet.members()?;
+    let listed = members
+        .iter()
+        .flat_map(|member| read_testnet_nodes(&member.dir.testnet_file()));
+    let gone = listed.filter(|node| members.iter().all(|member| member.name != node.name));
+    Ok(gone
+        .filter_map(|node| Some((node.name, node.public_key?)))
+        .collect())
 }
 
 /// A peer that is none of these nodes, with the name of the node that dials it.

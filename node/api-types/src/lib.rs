@@ -46,7 +46,7 @@ pub use key_token::KeyToken;
 pub use lists::{Accounts, ListedAccount, ListedSpace, SpaceSummary, Spaces};
 pub use members::{ConnectedPeer, Members, Peers, SignerStatus};
 pub use movements::{AccountMovements, Movement, MovementsById, PlacedMovement};
-pub use network::{ChartSample, Charts, Network, NetworkNode};
+pub use network::{ChartSample, Charts, ExtendedNetwork, Network, NetworkFacts, NetworkNode};
 pub use nodes::{ListedNode, Nodes};
 pub use operations::{History, Operation, RecordKey, TransactionContent, TransactionDetail};
 pub use past::{HeightRange, PastHeights};

@@ -224,7 +224,10 @@ pub(super) const fn outcome(outcome: Outcome) -> Option<(&'static str, &'static 
             "space_exists",
             "choose another name, or use the existing space for records",
         ),
-        Code::SpaceNotFound => ("space_not_found", "create the space first"),
+        Code::SpaceNotFound => (
+            "space_not_found",
+            "create the space first, with `tintype tx space create NAME`",
+        ),
         Code::NotAWriter => (
             "not_a_writer",
             "ask the owner of the space to add this account as a writer",

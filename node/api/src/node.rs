@@ -125,9 +125,9 @@ pub(super) fn outages(node: &dyn NodeView, call: &Call) -> ApiResult<types::Outa
 }
 
 #[utoipa::path(get, path = types::paths::NETWORK, tag = "node", summary = "List the other nodes", responses(
-    (status = 200, description = "The nodes of a testnet, and the node's remotes. Their pages can use this API", body = types::Network),
+    (status = 200, description = "The nodes of a testnet, and the node's remotes. Their pages can use this API", body = types::ExtendedNetwork),
 ))]
-pub(super) fn network(node: &dyn NodeView, call: &Call) -> ApiResult<types::Network> {
+pub(super) fn network(node: &dyn NodeView, call: &Call) -> ApiResult<types::ExtendedNetwork> {
     let NoQuery {} = call.query()?;
     let mut nodes = call.api.config.testnet.nodes().to_vec();
     for other in &mut nodes {
@@ -136,7 +136,9 @@ pub(super) fn network(node: &dyn NodeView, call: &Call) -> ApiResult<types::Netw
             .public_key
             .and_then(|key| node.backend().is_connected(&key));
     }
-    Ok(Json(types::Network { nodes }))
+    let mut facts = types::NetworkFacts::default();
+    facts.accounts = (*call.api.config.testnet.accounts()).clone();
+    Ok(Json(types::Extended::new(types::Network { nodes }, facts)))
 }
 
 #[utoipa::path(get, path = types::paths::PEERS, tag = "node", summary = "List the connected peers", responses(

@@ -301,10 +301,18 @@ impl<'a> ProofChecker<'a> {
             );
         }
         let (header, certificate) = (block.header.clone(), block.certificate.clone());
-        let certified = CertifiedHeader {
+        self.verify_certified(CertifiedHeader {
             header,
             certificate,
-        };
+        })
+    }
+
+    /// Verifies that a header belongs to the chain. Returns false if that cannot be verified, and
+    /// this is accepted.
+    ///
+    /// # Errors
+    /// [`ErrorKind::NotVerified`] if it does not, or if that cannot be verified.
+    pub fn verify_certified(&self, certified: CertifiedHeader) -> Result<bool> {
         Ok(self.accept(self.verify_header(certified))?.is_some())
     }
 
@@ -314,10 +322,10 @@ impl<'a> ProofChecker<'a> {
         if header.height != height {
             return Err(self.invalid_answer("it is another block than requested"));
         }
-        self.accept(self.verify_header(CertifiedHeader {
+        self.verify_certified(CertifiedHeader {
             header,
             certificate,
-        }))?;
+        })?;
         Ok(time)
     }
 

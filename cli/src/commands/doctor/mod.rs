@@ -2,6 +2,7 @@
 //!
 //! It lists the facts behind the diagnosis that `tintype status` shows, and also dials each peer.
 
+mod causes;
 mod peers;
 
 use crate::{
@@ -14,11 +15,12 @@ use crate::{
         remedies::{self, Advice},
         remotes,
         status::{NodeStatus, Poller, State},
-        view::{has_diverged_validator, tolerance_verdict},
+        view::{fault_text, has_diverged_validator, tolerance_verdict},
     },
     output::table::{table, visible},
     testnet::{Member, Testnet, create::now, saved::last_block},
 };
+use causes::Causes;
 use client::api::Absence;
 use ledger::{hash::ChainId, protocol::Rules, state::long::is_large};
 use node::config::NodeDir;
@@ -89,14 +91,19 @@ pub fn run(context: &Context) -> Result {
     verdicts.extend(others.iter().map(|node| (&*node.name, &node.verdict)));
     let difference = text::difference(&verdicts);
     let has_diverged = has_diverged_validator(&nodes, &others);
+    let testnet = Testnet::at(&context.dir);
+    let injected = testnet.faults().unwrap_or_default();
+    let injected = Vec::from_iter(injected.iter().map(|fault| fault_text(fault, &nodes)));
+    let causes = Causes::find(&testnet, &members, &nodes)?;
     let mut remedies = Vec::new();
     for ((member, folder), mut node) in members.iter().zip(folders).zip(nodes) {
         // A node needs some seconds to miss the votes of a validator that has diverged.
         if has_diverged && node.absence.absent_validators == Some(Vec::new()) {
             node.absence = Absence::default();
         }
-        remedies.extend(check_node(member, folder, node, &mut checks));
+        remedies.extend(check_node(member, folder, node, &causes, &mut checks));
     }
+    checks.extend(causes.checks);
     for other in others.iter().filter(|other| other.verdict.differs()) {
         checks.push(check_root(&other.name, &other.verdict));
         remedies.extend(other.remedy());
@@ -127,7 +134,6 @@ pub fn run(context: &Context) -> Result {
             let passed = format!("{} checks", checks.len() - rows.len());
             rows.push(vec!["ok".into(), passed, "--json lists them".into()]);
         }
-        let injected = Testnet::at(&context.dir).faults().unwrap_or_default();
         let lines = injected.iter().map(|fault| format!("FAULT  {fault}"));
         let lines = lines.chain(remedies::lines(&remedies));
         let lines: String = lines.map(|line| format!("\n{}", visible(&line))).collect();
@@ -239,6 +245,7 @@ fn check_node(
     member: &Member,
     folder: FolderChecks,
     mut node: NodeStatus,
+    causes: &Causes,
     checks: &mut Vec<Check>,
 ) -> Vec<Advice> {
     let faults = folder.faults();
@@ -247,15 +254,15 @@ fn check_node(
     }
     checks.push(check_root(&member.name, &node.verdict));
     if node.state == State::Stopped {
-        // A node that is merely stopped passes.
+        // A stopped node fails only beside running ones, which `Causes` finds.
         node.remedies
             .retain(|_| !faults.is_empty() || node.verdict.differs());
         return node.remedies;
     }
     node.problems
         .retain(|problem| faults.iter().all(|fault| fault.message != *problem));
-    checks.extend(answer_checks(member, &node));
-    for (address, found) in peers::check_all(member) {
+    checks.extend(answer_checks(member, &node, causes));
+    for (address, found) in peers::check_all(member, &causes.missing_peers) {
         checks.push(Check::of(member, &format!("peer {address}"), found));
     }
     node.remedies
@@ -273,7 +280,7 @@ fn check_root(name: &str, verdict: &NodeVerdict) -> Check {
 }
 
 /// Each problem of a running node is a failed check.
-fn answer_checks(member: &Member, node: &NodeStatus) -> Vec<Check> {
+fn answer_checks(member: &Member, node: &NodeStatus, causes: &Causes) -> Vec<Check> {
     let api = match (&node.failure, node.height) {
         (Some(failure), _) => Err(described(failure.clone())),
         (None, Some(height)) => Ok(format!("height {height}, {} peers", node.peers)),
@@ -281,16 +288,22 @@ fn answer_checks(member: &Member, node: &NodeStatus) -> Vec<Check> {
     };
     let mut checks = vec![Check::of(member, "API", api)];
     let mut problems: Vec<String> = node.own_problems().cloned().collect();
+    problems.retain(|problem| !causes.explains(&member.name, problem));
     // A diverged node has halted, so all else that it reports is outdated.
     if problems.is_empty() && node.verdict.differs() {
         return checks;
     }
-    if problems.is_empty() && node.sync.is_none() {
+    if problems.is_empty() && node.sync.is_none() && !causes.explains_stall {
         let text = |seconds| format!("it has had no block for {seconds} s");
         problems.extend(node.stands_still_seconds.map(text));
     }
     if problems.is_empty() && node.state == State::Running {
-        checks.push(Check::of(member, "problems", Ok("none".into())));
+        let none = if node.problems.is_empty() {
+            "none"
+        } else {
+            "none of its own"
+        };
+        checks.push(Check::of(member, "problems", Ok(none.into())));
     }
     for problem in problems {
         checks.push(Check::of(member, "problems", Err((problem, String::new()))));

@@ -11,14 +11,19 @@ use crate::{
 use client::api;
 use node::Peer;
 use std::{
+    collections::BTreeMap,
     net::{TcpStream, ToSocketAddrs},
     time::Duration,
 };
 
 const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Returns each address, without its peer id, and what was found there.
-pub(super) fn check_all(member: &Member) -> Vec<(String, Finding)> {
+/// Returns each address, without its peer id, and what was found there. The peers that are `missing`
+/// have a check of their own.
+pub(super) fn check_all(
+    member: &Member,
+    missing: &BTreeMap<String, String>,
+) -> Vec<(String, Finding)> {
     let configured = member.dir.config().map(|config| config.p2p.peers);
     let mut findings = Vec::new();
     for peer in configured.iter().flatten() {
@@ -27,6 +32,10 @@ pub(super) fn check_all(member: &Member) -> Vec<(String, Finding)> {
             continue;
         }
         let (address, id) = peer.split_once("/p2p/").unwrap_or((peer, ""));
+        if let Some(name) = missing.get(id) {
+            findings.push((address.to_owned(), Ok(format!("{name} is not running"))));
+            continue;
+        }
         let found = dial(address).or_else(|(error, help)| match why_not_needed(member, id) {
             Some(why) => Ok(format!(
                 "{error}, but {why}: update `p2p.peers` if the peer has moved"

@@ -6,6 +6,7 @@ mod fees;
 mod history;
 mod lists;
 mod members;
+mod pending;
 mod reference;
 mod space;
 mod statement;
@@ -220,6 +221,8 @@ pub enum QueryCommand {
         /// Transaction id, or its first 8 or more digits
         id: String,
     },
+    /// List the pending transactions, and the nodes that hold them
+    Pending,
     /// Show a block and its transactions
     Block {
         /// Height, hash (or its first 8 or more digits), or `latest`
@@ -246,6 +249,7 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
     let has_no_proof = matches!(
         args.command,
         QueryCommand::Fees
+            | QueryCommand::Pending
             | QueryCommand::Members
             | QueryCommand::Changes
             | QueryCommand::Upgrade
@@ -268,6 +272,11 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
     if args.height.is_some() && has_no_state {
         let message = "--height has no effect on a transaction, a block, a history or a statement";
         return Err(Failure::usage(message).help("remove --height"));
+    }
+    let names_a_block = args.height.or(args.min_height).is_some() || args.trust.is_some();
+    if names_a_block && matches!(args.command, QueryCommand::Pending) {
+        let message = "pending transactions are in no block";
+        return Err(Failure::usage(message).help("remove --height, --min-height and --trust"));
     }
     if args.height.is_some() && args.min_height.is_some() {
         let message = "--min-height has no effect with --height";
@@ -307,6 +316,7 @@ fn show(context: &Context, args: &QueryArgs) -> Result {
             let name = typed::block_name(block)?;
             read(&|query| block::show_block(query, &name))
         }
+        QueryCommand::Pending => pending::run(context),
         QueryCommand::Validators => read(&show_validators),
         QueryCommand::Upgrade => upgrade::show_upgrade(context, args),
         QueryCommand::Changes => read(&changes::list_changes),

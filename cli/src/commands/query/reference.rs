@@ -4,7 +4,10 @@ use super::QueryArgs;
 use crate::{
     failure::{Failure, Result},
     names::Names,
-    nodes::{context::Context, saved_proof::AbsentEntry},
+    nodes::{
+        context::Context,
+        saved_proof::{AbsentEntry, SavedHeader},
+    },
     output::table::{fields, grouped},
 };
 use client::get_reference;
@@ -28,6 +31,9 @@ pub(super) fn run(context: &Context, args: &QueryArgs, account: &str, text: &str
         if args.proof {
             found.record.state_proof.verified = verified;
             document["record"] = json!(found.record);
+            if let Some(block) = SavedHeader::get(query.checker, query.client, found.height)? {
+                document["applied_in"] = json!(block);
+            }
         }
         context.out.result(&query.with_trust_path(document)?, || {
             fields(&[

@@ -47,7 +47,7 @@ use std::{
     path::{Path, PathBuf},
     time::Duration,
 };
-use take::{take_on_one_node, wait_for_snapshot};
+use take::take_on_one_node;
 
 /// How long the chain may take to commit the request for a snapshot.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -144,10 +144,13 @@ pub fn run(context: &Context, command: &SnapshotCommand) -> Result {
             SnapshotName::Stored(location) => show_stored(context, location, trust),
         },
         SnapshotCommand::List => {
-            let list: api::Snapshots = context
-                .only_client("snapshot list")?
-                .get(paths::SNAPSHOTS)?;
-            context.out.result(&list, || list_text(&list));
+            let client = context.only_client("snapshot list")?;
+            let (node, list) = (
+                client.name(),
+                client.get::<api::Snapshots>(paths::SNAPSHOTS)?,
+            );
+            let document = serde_json::json!({"node": node, "snapshots": list.snapshots});
+            context.out.result(&document, || list_text(node, &list));
             Ok(())
         }
     }
@@ -179,7 +182,7 @@ fn take_on_all_nodes(context: &Context, from: &str) -> Result {
         _ => error,
     })?;
     let requested_at = answer.height.unwrap_or_default();
-    let taken = wait_for_snapshot(context, &client, requested_at)?;
+    let taken = crate::nodes::snapshot_wait::wait_for_snapshot(context, &client, requested_at)?;
     context.out.result(&taken, || text(&taken));
     Ok(())
 }
@@ -343,9 +346,9 @@ impl Chunk {
     }
 }
 
-fn list_text(list: &api::Snapshots) -> String {
+fn list_text(node: &str, list: &api::Snapshots) -> String {
     if list.snapshots.is_empty() {
-        return "no snapshots yet".into();
+        return format!("no snapshots yet on {node}");
     }
     let row = |s: &api::Snapshot| {
         let mut row = vec![grouped(s.height.0), short(&s.root)];
@@ -354,7 +357,7 @@ fn list_text(list: &api::Snapshots) -> String {
     };
     let rows: Vec<Vec<String>> = list.snapshots.iter().map(row).collect();
     let headers = ["HEIGHT", "ROOT", "ENTRIES", "CHUNKS", "BYTES", "NEW-BYTES"];
-    table(&headers, &rows)
+    format!("snapshots on {node}\n{}", table(&headers, &rows))
 }
 
 fn text(snapshot: &api::Snapshot) -> String {

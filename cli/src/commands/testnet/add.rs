@@ -9,8 +9,8 @@ use crate::{
         validator_name::default_name,
     },
     nodes::{
-        ask_all, best_client, context::Context, running_client, sender::Options, status::Poller,
-        view,
+        ask_all, best_client, context::Context, running_client, sender::Options,
+        snapshot_wait::wait_for_snapshot, status::Poller, view,
     },
     output::{
         Output,
@@ -78,7 +78,7 @@ pub struct AddArgs {
 pub enum SyncArg {
     /// From a snapshot if that is faster
     Auto,
-    /// From a snapshot
+    /// From a snapshot, which is requested first if there is none
     Snapshot,
     /// By executing every block
     Blocks,
@@ -119,6 +119,13 @@ pub fn run(context: &Context, args: &AddArgs) -> Result {
     added
         .iter()
         .try_for_each(|new| admit(context, new, &others))?;
+    if args.sync == SyncArg::Snapshot {
+        let least = args.trust.map_or(Height(1), |block| block.height);
+        if let Err(failure) = ensure_snapshot(context, &others, least) {
+            let note = format!("cannot request a snapshot: {}", failure.message);
+            context.out.note(&note);
+        }
+    }
     let limit = Duration::from_secs(args.timeout);
     if let Some(sentry) = &sentry {
         launch::start_one(context.out, &testnet, sentry)?;
@@ -138,6 +145,31 @@ pub fn run(context: &Context, args: &AddArgs) -> Result {
         create_accounts(context, std::slice::from_ref(&member), &others);
     }
     show_synced(context, &testnet, &member.name)
+}
+
+/// Has the chain take a snapshot, unless a node has one from the height `least` on.
+fn ensure_snapshot(context: &Context, others: &[Client], least: Height) -> Result {
+    let has_one = |node: &Client| {
+        let list = node.get_within::<api::Snapshots>(api::paths::SNAPSHOTS, ANSWER_TIMEOUT);
+        list.is_ok_and(|list| list.snapshots.iter().any(|one| one.height >= least))
+    };
+    if ask_all(others, has_one).contains(&true) {
+        return Ok(());
+    }
+    let client = best_client(others.to_vec()).ok_or_else(crate::testnet::all_stopped)?;
+    if client
+        .status(ANSWER_TIMEOUT)?
+        .stands_still_seconds
+        .is_some()
+    {
+        return Err(Failure::failed("not_ready", "the chain is stalled"));
+    }
+    context
+        .out
+        .note("there is no snapshot to sync from yet, so one is requested");
+    let request = [Operation::TakeSnapshot];
+    let answer = fund::send_as_faucet(context, &client, &request, Some(ACCOUNT_TIMEOUT))?;
+    wait_for_snapshot(context, &client, answer.height.unwrap_or_default()).map(drop)
 }
 
 /// Fails if the chain is private, and a partition would hold up the approval of a new member.

@@ -8,6 +8,7 @@ mod followers;
 mod fund;
 mod logs;
 mod node_control;
+mod remove;
 mod resync;
 mod saved;
 mod status;
@@ -46,6 +47,8 @@ pub enum TestnetCommand {
     Status(status::StatusArgs),
     /// Add a node and wait until it is synced
     Add(add::AddArgs),
+    /// Stop a node and delete its folder. A validator leaves the set first, unless the chain would stall
+    Remove(node_control::NameArgs),
     /// Transfer an amount from the faucet to an account
     Fund(fund::FundArgs),
     /// Kill a node, like `kill -9`
@@ -113,6 +116,7 @@ pub fn run(context: &Context, args: TestnetArgs) -> Result {
         TestnetCommand::Down => down::run(context),
         TestnetCommand::Status(args) => status::run(context, &args),
         TestnetCommand::Add(args) => add::run(context, &args),
+        TestnetCommand::Remove(args) => remove::run(context, &args),
         TestnetCommand::Fund(args) => fund::run(context, &args),
         TestnetCommand::Kill(args) => node_control::kill(context, &args),
         TestnetCommand::Stop(args) => node_control::stop(context, &args),

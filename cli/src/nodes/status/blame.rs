@@ -1,11 +1,70 @@
-//! Attributes a divergence to the node that differs, and not to the healthy nodes that report it.
+//! Attributes a divergence or a partition to its cause, and not to the healthy nodes that report it.
 
 use super::{NodeStatus, State};
 use crate::nodes::{others::OtherNode, remedies::NodePlace};
-use client::api::RemedyKind;
+use client::api::{Partition, RemedyKind};
 use node::{diagnosis::DIVERGED, runtime::ANOTHER_ROOT};
 
 const IS_ABSENT: &str = " is absent since height ";
+
+pub fn is_about_no_blocks(problem: &str) -> bool {
+    problem.starts_with("this node cannot follow the chain: ")
+}
+
+pub fn is_about_stall(problem: &str) -> bool {
+    problem.starts_with("the chain is stalled: ")
+}
+
+/// Whether a problem says that one of `validators` is absent.
+pub fn is_about_absence(problem: &str, validators: &[&str]) -> bool {
+    let is_about = |name: &&str| problem.starts_with(&format!("validator {name}{IS_ABSENT}"));
+    validators.iter().any(is_about)
+}
+
+/// Marks the problems that a partition causes. [`partition_effect`] sums them up.
+pub(super) fn blame_partition(nodes: &mut [NodeStatus], partition: Option<&Partition>) {
+    if partition.is_none() || partition_effect(nodes).is_none() {
+        return;
+    }
+    let running = nodes.iter().filter(|node| node.state == State::Running);
+    let running = Vec::from_iter(running.map(|node| node.name.clone()));
+    let running = Vec::from_iter(running.iter().map(String::as_str));
+    for node in nodes {
+        let is_effect = |problem: &&String| {
+            is_about_absence(problem, &running)
+                || is_about_stall(problem)
+                || is_about_no_blocks(problem) && is_cut_off(node)
+        };
+        let effects = Vec::from_iter(node.own_problems().filter(is_effect).cloned());
+        node.echoes.extend(effects);
+    }
+}
+
+fn is_cut_off(node: &NodeStatus) -> bool {
+    node.state == State::Running && (node.stands_still_seconds.is_some() || node.peers == 0)
+}
+
+/// What the nodes have noticed of a partition, if anything.
+pub fn partition_effect(nodes: &[NodeStatus]) -> Option<String> {
+    let running = nodes.iter().filter(|node| node.state == State::Running);
+    let (cut_off, others): (Vec<_>, Vec<_>) = running.partition(|node| is_cut_off(node));
+    let height = cut_off.iter().filter_map(|node| node.height).max();
+    if let Some(height) = height.filter(|_| !others.iter().any(|node| node.ready)) {
+        return Some(format!(
+            "no group has a quorum, so the chain is stalled at height {height}"
+        ));
+    }
+    if !cut_off.is_empty() {
+        let names = Vec::from_iter(cut_off.iter().map(|node| node.name.as_str()));
+        return Some(format!(
+            "the chain continues, but no blocks reach {}",
+            names.join(", ")
+        ));
+    }
+    let mut problems = others.iter().flat_map(|node| &node.problems);
+    let misses_votes = problems.any(|problem| problem.contains(IS_ABSENT));
+    misses_votes.then(|| "the chain continues, but votes are missing".into())
+}
 
 /// Marks the problems that only repeat a verdict, and removes their remedies.
 pub(super) fn blame_differing_nodes(nodes: &mut [NodeStatus], others: &[OtherNode]) {

@@ -5,6 +5,7 @@ mod facts;
 mod new_votes;
 mod one_node;
 
+pub(crate) use blame::{is_about_absence, is_about_no_blocks, is_about_stall, partition_effect};
 pub use new_votes::validators_without_new_vote;
 #[cfg(test)]
 pub use one_node::SnapshotHead;
@@ -27,7 +28,7 @@ use crate::{
         process::{ProcessState, process_state},
     },
 };
-use blame::blame_differing_nodes;
+use blame::{blame_differing_nodes, blame_partition};
 use client::{
     Client,
     api::{Absence, RemedyKind, TestnetFault},
@@ -225,6 +226,7 @@ impl Poller {
         let (comparison, others) = others::compare_all(&selection, selected, poller.chain, options);
         poller.diagnose(&selection.nodes, &mut nodes, &comparison, faults);
         blame_differing_nodes(&mut nodes, &others);
+        blame_partition(&mut nodes, Testnet::at(dir).partition().as_ref());
         (nodes, others, comparison.certificate_fault)
     }
 
@@ -253,6 +255,7 @@ impl Poller {
             .collect();
         self.diagnose(&selection.nodes, &mut nodes, &comparison, faults);
         blame_differing_nodes(&mut nodes, &others);
+        blame_partition(&mut nodes, Testnet::at(&self.dir).partition().as_ref());
         let reporter = best_informed(&nodes, chain_id);
         let mut status = NetworkStatus {
             chain_id,

@@ -7,8 +7,9 @@ use super::{cut, parts_within, width};
 use crate::{
     failure::Result,
     nodes::status::{NetworkStatus, NodeStatus, Poller},
-    output::Output,
+    output::{Output, table::wrap},
 };
+use rustix::termios::{self, LocalModes};
 use std::time::{Duration, Instant};
 
 const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
@@ -45,7 +46,13 @@ pub fn watch(
                 drawn.clear();
             }
             let lines = screen(&status, footer, columns, rows);
-            out.redraw(drawn.len(), &lines.join("\n"));
+            let typed = typed_lines().unwrap_or_default();
+            let above = if drawn.is_empty() {
+                0
+            } else {
+                drawn.len() + typed
+            };
+            out.redraw(above, &lines.join("\n"));
             drawn = lines;
         } else if out.is_json() {
             if last.as_ref() != Some(&status) {
@@ -64,6 +71,24 @@ pub fn watch(
         }
     }
     Ok(())
+}
+
+/// How often Enter has moved the cursor down since the last call. Turning the echo off instead
+/// would leave the terminal that way if this process is killed.
+fn typed_lines() -> Option<usize> {
+    let input = std::io::stdin();
+    let modes = termios::tcgetattr(&input).ok()?.local_modes;
+    // A process in the background is stopped if it reads.
+    let is_foreground = termios::tcgetpgrp(&input).ok()? == rustix::process::getpgrp();
+    if !is_foreground || !modes.contains(LocalModes::ECHO | LocalModes::ICANON) {
+        return None;
+    }
+    let (mut lines, mut buffer) = (0, [0; 256]);
+    while rustix::io::ioctl_fionread(&input).is_ok_and(|bytes| bytes > 0) {
+        let length = rustix::io::read(&input, &mut buffer).ok()?;
+        lines += usize::from(buffer[..length].ends_with(b"\n"));
+    }
+    Some(lines)
 }
 
 /// The lines of the view. If there are too many, the headline and the first remedies stay, and
@@ -97,32 +122,6 @@ pub(super) fn screen(
         fit(&mut table, 0, 1);
     }
     [headline, table, notes, remedies, footer].concat()
-}
-
-/// Breaks a sentence at spaces, and within words that are too long.
-fn wrap(text: &str, columns: usize) -> Vec<String> {
-    // Characters beyond ASCII may take two columns.
-    let cells = |c: char| if c.is_ascii() { 1 } else { 2 };
-    let mut lines = Vec::new();
-    let mut rest = text;
-    loop {
-        let mut used = 0;
-        let beyond = rest.char_indices().find(|&(at, c)| {
-            used += cells(c);
-            at > 0 && used > columns
-        });
-        let Some((end, next)) = beyond else {
-            lines.push(rest.to_owned());
-            return lines;
-        };
-        let space = rest[..end].rfind(' ').filter(|&at| at > 0 && next != ' ');
-        let (line, after) = rest.split_at(space.unwrap_or(end));
-        lines.push(line.trim_end().to_owned());
-        rest = after.trim_start();
-        if rest.is_empty() {
-            return lines;
-        }
-    }
 }
 
 /// The part of the status that is worth printing again when it changes. A new pid tells of a

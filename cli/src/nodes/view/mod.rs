@@ -4,7 +4,7 @@ mod live;
 mod notes;
 
 pub use live::{watch, watch_until_closed};
-pub use notes::{has_diverged_validator, tolerance_verdict};
+pub use notes::{fault_text, has_diverged_validator, tolerance_verdict};
 
 use super::{
     agreement::text,

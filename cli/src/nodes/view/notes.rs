@@ -5,9 +5,10 @@ use crate::{
     nodes::{
         agreement::text,
         others::OtherNode,
-        status::{NetworkStatus, NodeStatus, State},
+        status::{NetworkStatus, NodeStatus, State, partition_effect},
     },
     output::table::{counted, grouped},
+    testnet::describe_fault,
 };
 use client::api::{Absence, AbsentValidator, TestnetFault};
 
@@ -26,7 +27,8 @@ pub(super) fn below_table(status: &NetworkStatus) -> Vec<String> {
             .iter()
             .map(|fault| format!("ALARM  {fault}")),
     );
-    lines.extend(status.faults.iter().map(|fault| format!("FAULT  {fault}")));
+    let faults = status.faults.iter();
+    lines.extend(faults.map(|fault| format!("FAULT  {}", fault_text(fault, &status.nodes))));
     let mut add = |kind: &str, texts: &dyn Fn(&NodeStatus) -> Vec<String>| {
         let grouped = by_text(status, texts).into_iter();
         lines.extend(grouped.map(|(names, text)| format!("{kind}  {names}: {text}")));
@@ -76,6 +78,15 @@ pub(super) fn below_table(status: &NetworkStatus) -> Vec<String> {
         lines.push(format!("versions: {}", each.collect::<Vec<_>>().join("; ")));
     }
     lines
+}
+
+/// A fault with all nodes that it concerns, and for a partition also its effect.
+pub fn fault_text(fault: &TestnetFault, nodes: &[NodeStatus]) -> String {
+    let text = describe_fault(fault, nodes.iter().map(|node| node.name.as_str()));
+    match partition_effect(nodes).filter(|_| matches!(fault, TestnetFault::Partition(_))) {
+        Some(effect) => format!("{text}; {effect}"),
+        None => text,
+    }
 }
 
 /// Each text once, with the names of the nodes that have it.

@@ -56,7 +56,7 @@ use std::{
     path::Path,
 };
 pub use testnet_faults::{FAULTS_FILE, read_faults, write_faults};
-pub use testnet_nodes::{TestnetNodes, read_testnet_nodes, write_testnet_nodes};
+pub use testnet_nodes::{ACCOUNTS_FILE, TestnetNodes, read_testnet_nodes, write_testnet_nodes};
 pub use tokens::{StoredToken, TOKEN_PREFIX, TOKENS_MAX, TokenScope, hash_token, read_tokens};
 
 pub const SPACES_MAX: usize = 1_000;

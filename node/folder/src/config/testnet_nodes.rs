@@ -3,8 +3,9 @@
 
 use super::{ConfigError, NodeDir, files::read_text, is_origin, origin_of, read_remotes};
 use api_types::NetworkNode;
-use ledger::{keys::PublicKey, store::disk::write_atomic};
+use ledger::{hash::Address, keys::PublicKey, store::disk::write_atomic};
 use std::{
+    collections::BTreeMap,
     io,
     path::Path,
     sync::{Arc, Mutex, PoisonError},
@@ -15,6 +16,10 @@ use std::{
 const FRESH: Duration = Duration::from_secs(1);
 /// The most nodes that are read.
 const NODES_MAX: usize = 256;
+/// In a testnet's folder: the accounts of its client keys, by the names of the keys.
+pub const ACCOUNTS_FILE: &str = "accounts.json";
+/// The most names of accounts that are served.
+const ACCOUNTS_MAX: usize = 256;
 
 /// Reads the files when they are needed, at most once a second.
 #[derive(Debug, Default)]
@@ -28,6 +33,7 @@ struct Listed {
     /// Those of the testnet, and then the remotes.
     nodes: Arc<Vec<NetworkNode>>,
     of_testnet: usize,
+    accounts: Arc<BTreeMap<String, Address>>,
     /// Why the remotes cannot be read.
     fault: Option<String>,
 }
@@ -43,6 +49,11 @@ impl TestnetNodes {
     /// The nodes of the testnet, and then the remotes.
     pub fn nodes(&self) -> Arc<Vec<NetworkNode>> {
         self.listed().nodes
+    }
+
+    /// The accounts that the testnet has keys for, by their names.
+    pub fn accounts(&self) -> Arc<BTreeMap<String, Address>> {
+        self.listed().accounts
     }
 
     pub fn is_testnet(&self) -> bool {
@@ -95,6 +106,7 @@ impl Listed {
     fn read(dir: &NodeDir) -> Self {
         let mut nodes = read_testnet_nodes(&dir.testnet_file());
         let of_testnet = nodes.len();
+        let accounts = (of_testnet > 0).then(|| read_accounts(dir)).flatten();
         let remotes = read_remotes(dir.path());
         let fault = remotes.as_ref().err().map(ToString::to_string);
         nodes.extend(remotes.into_iter().flatten().map(|remote| NetworkNode {
@@ -107,9 +119,16 @@ impl Listed {
         Self {
             nodes: Arc::new(nodes),
             of_testnet,
+            accounts: Arc::new(accounts.unwrap_or_default()),
             fault,
         }
     }
+}
+
+fn read_accounts(dir: &NodeDir) -> Option<BTreeMap<String, Address>> {
+    let text = read_text(&dir.path().join("..").join(ACCOUNTS_FILE)).ok()?;
+    let all: BTreeMap<String, Address> = serde_json::from_str(&text).ok()?;
+    Some(all.into_iter().take(ACCOUNTS_MAX).collect())
 }
 
 /// Returns no nodes if the file is missing or invalid.

@@ -17,7 +17,6 @@ MASKS = (
     # The status table shows one moment, in which a slow node may be behind or silent.
     (r"^(\w+) .* http://[\d.:]+ .*", r"\1 STATUS"),
     (r"^fault tolerance: .*|.* \(height [\d,]+, \d+ s old\)$", ""),
-    (r"^PROBLEM .*: the chain is stalled: .*", "PROBLEM the chain is stalled"),
     (r"^(certified at .* by) .*", r"\1 NODES"),
     (r"; \d+ of \d+ nodes agree.*", ""),
     # The wrong balance of `testnet diverge` varies. Unlike a payment, it leaves the nonce unchanged.

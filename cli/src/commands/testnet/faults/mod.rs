@@ -13,7 +13,7 @@ use crate::{
         status::{NetworkStatus, NodeStatus, Poller, State},
     },
     setup::settle::settle,
-    testnet::{Testnet, layout::Layout, lock},
+    testnet::{Testnet, describe_fault, layout::Layout, lock},
 };
 use clap::{ArgGroup, Args};
 use client::{
@@ -169,7 +169,7 @@ pub(super) fn heal(context: &Context) -> Result {
     } else if had_faults {
         status = settle(context.out, &testnet, &[])?;
     }
-    print_faults(context, &status.faults);
+    print_faults(context, &status);
     for fault in &status.faults {
         if let TestnetFault::Diverged(changed) = fault {
             let node = &changed.node;
@@ -245,7 +245,7 @@ fn inject(
     before.nodes.iter().try_for_each(check_supported)?;
     let mut faults = testnet.faults()?;
     change(&mut faults);
-    print_faults(context, &apply(testnet, &faults)?.faults);
+    print_faults(context, &apply(testnet, &faults)?);
     Ok(())
 }
 
@@ -271,14 +271,16 @@ fn apply(testnet: &Testnet, faults: &[TestnetFault]) -> Result<NetworkStatus> {
     Ok(status)
 }
 
-fn print_faults(context: &Context, faults: &[TestnetFault]) {
+fn print_faults(context: &Context, status: &NetworkStatus) {
+    let faults = &status.faults;
+    let names = status.nodes.iter().map(|node| node.name.as_str());
     context.out.result(&json!({"faults": faults}), || {
         if faults.is_empty() {
             return "the testnet has no faults\n".to_owned();
         }
         faults
             .iter()
-            .map(|fault| format!("FAULT  {fault}\n"))
+            .map(|fault| format!("FAULT  {}\n", describe_fault(fault, names.clone())))
             .collect()
     });
 }

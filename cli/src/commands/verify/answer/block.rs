@@ -40,7 +40,7 @@ impl SavedAnswer<'_> {
         let has_details = block.transactions_detail.is_some();
         let mut evidence = json!(block);
         evidence["complete"] = has_details.into();
-        if !self.checks_certificates {
+        if self.genesis.is_none() {
             evidence["certificate"] = Value::Null;
         }
         Ok(CheckedAnswer {
@@ -48,7 +48,10 @@ impl SavedAnswer<'_> {
             height: block.height,
             state_root: block.state_root,
             header: Some(block.header),
-            proven: json!({}),
+            proven: json!({
+                "transactions": block.transactions, "outcomes": block.outcomes,
+                "transactions_detail": block.transactions_detail,
+            }),
             evidence,
             not_proven: if has_details { DETAILS_NOT_PROVEN } else { &[] },
             operations: Vec::new(),
@@ -92,7 +95,8 @@ impl SavedAnswer<'_> {
         };
         let proven = json!({
             "id": id, "status": status, "code": facts.failure, "height": block.height,
-            "block_hash": block.hash, "state_root": block.state_root, "index": index,
+            "time": block.time, "block_hash": block.hash, "state_root": block.state_root,
+            "index": index,
             "sender": content.sender, "nonce": content.nonce, "operations": content.operations,
             "reference": null, "memo": null, "failure": null, "receipt": null,
         });

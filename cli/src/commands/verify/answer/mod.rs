@@ -64,8 +64,8 @@ struct SavedAnswer<'a> {
     /// The field of the file that contains `document`, unless that is the whole file.
     field: Option<&'static str>,
     checker: &'a ProofChecker<'a>,
-    /// A trusted block needs no certificate.
-    checks_certificates: bool,
+    /// `None` with a trusted block, which needs no certificate.
+    genesis: Option<&'a Genesis>,
     names: &'a Names,
 }
 
@@ -124,7 +124,7 @@ pub fn run(context: &Context, args: &AnswerArgs) -> Result {
         document: &document,
         field: None,
         checker: &checker,
-        checks_certificates: genesis.is_some(),
+        genesis: genesis.as_ref(),
         names: &names,
     };
     let advise = |failure| with_advice(failure, &document, genesis.as_ref(), path_chain);
@@ -277,18 +277,24 @@ impl AnswerCheckReport {
             (None, Some(_)) => "yes: the proof matches the trusted block",
             (None, None) => "yes: the proof matches the genesis",
         };
-        let mut rows = vec![
-            ("about", self.about.clone()),
-            ("height", self.height.to_string()),
-        ];
-        rows.extend(self.time.map(|time| ("time", time.to_string())));
+        let mut rows = vec![("about", self.about.clone())];
+        // A reference is proven in a later state, whose time is not that of the payment.
+        if self.proven.get("operations_hash").is_some() {
+            let own = self.proven["time"].as_u64().map(TimestampMs);
+            let unknown = || "not proven: that needs its block's header and the genesis".into();
+            rows.push(("time", own.map_or_else(unknown, |time| time.to_string())));
+            rows.push(("proven at height", self.height.to_string()));
+        } else {
+            rows.push(("height", self.height.to_string()));
+            rows.extend(self.time.map(|time| ("time", time.to_string())));
+        }
         rows.extend(self.block_hash.map(|hash| ("block", hash.to_string())));
         rows.push(("state root", self.state_root.to_string()));
         rows.push(("verified", verdict.into()));
-        // Lists are only in the JSON document.
+        // Other lists than a block's transactions are only in the JSON document.
         for (name, value) in self.proven.as_object().into_iter().flatten() {
             let text = match value {
-                _ if ["height", "block_hash", "state_root"].contains(&&**name) => continue,
+                _ if ["height", "time", "block_hash", "state_root"].contains(&&**name) => continue,
                 Value::String(text) if ADDRESS_FIELDS.contains(&&**name) => text
                     .parse()
                     .map_or(text.clone(), |address: Address| address.to_bech32()),
@@ -297,6 +303,11 @@ impl AnswerCheckReport {
                 _ => continue,
             };
             rows.push((name, text));
+        }
+        let ids = self.proven["transactions"].as_array().into_iter().flatten();
+        for (index, id) in ids.filter_map(Value::as_str).enumerate() {
+            let outcome = self.proven["outcomes"][index].as_str().unwrap_or_default();
+            rows.push(("transaction", format!("{id} {outcome}")));
         }
         rows.extend(
             operations

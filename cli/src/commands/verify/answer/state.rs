@@ -4,12 +4,17 @@ use super::{
     CheckedAnswer, SavedAnswer,
     document::{read, unreadable},
 };
-use crate::{failure::Result, nodes::saved_proof::AbsentEntry, text::operation::key_text};
-use client::{Answer, WaitingProof, api};
+use crate::{
+    failure::Result,
+    nodes::saved_proof::{AbsentEntry, SavedHeader},
+    text::operation::key_text,
+};
+use client::{Answer, ProofChecker, WaitingProof, api};
 use ledger::{
     hash::Address,
     reference,
     state::entries::{self, Entry},
+    units::Height,
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -102,10 +107,15 @@ impl SavedAnswer<'_> {
             .ok_or_else(other)?;
         let (account, text) = found.record.record.key.split_once('/').ok_or_else(other)?;
         let account: Address = account.parse().map_err(|_| other())?;
-        let proven = json!({
+        let mut proven = json!({
             "account": account, "reference": text, "id": found.id, "height": found.height,
             "paid": found.paid, "operations_hash": found.operations_hash,
         });
+        let mut evidence = json!({"record": record.verified_fields()});
+        if let Some(block) = self.applied_in(found.height)? {
+            proven["time"] = json!(block.header.time);
+            evidence["applied_in"] = json!(block);
+        }
         self.require(&proven)?;
         Ok(CheckedAnswer {
             about: format!(
@@ -113,9 +123,31 @@ impl SavedAnswer<'_> {
                 found.height
             ),
             proven,
-            evidence: json!({"record": record.verified_fields()}),
+            evidence,
             ..record
         })
+    }
+
+    /// The header of the block that applied a reference. A trusted later block does not prove it.
+    fn applied_in(&self, height: Height) -> Result<Option<SavedHeader>> {
+        let saved: Option<SavedHeader> = read(&self.document["applied_in"])?;
+        let (Some(genesis), Some(mut saved)) = (self.genesis, saved) else {
+            return Ok(None);
+        };
+        saved
+            .trust_path
+            .take_if(|path| path.chain_id != genesis.chain_id());
+        let checker = ProofChecker::offline(genesis.clone());
+        let checker = saved
+            .trust_path
+            .iter()
+            .cloned()
+            .fold(checker, ProofChecker::with_trust_path);
+        checker.verify_certified(saved.certified())?;
+        if saved.header.height != height {
+            return Err(self.invalid("`applied_in` is not the block that applied it"));
+        }
+        Ok(Some(saved))
     }
 
     pub(super) fn absence(&self) -> Result<CheckedAnswer> {
@@ -164,7 +196,7 @@ impl SavedAnswer<'_> {
         proof.verify(self.checker)?;
         let nodes = Vec::from_iter(proof.waited_with.iter().map(|node| self.names.show(node)));
         let about = format!(
-            "transaction {}, which waited at {} at height {}",
+            "transaction {}, which was pending at {} at height {}",
             proof.transaction,
             nodes.join(", "),
             proof.picture.height
@@ -188,7 +220,7 @@ impl SavedAnswer<'_> {
             proven,
             evidence: json!({
                 "height": state.height, "state_root": state.state_root, "proof": state.proof,
-                "header": header, "certificate": certificate.filter(|_| self.checks_certificates),
+                "header": header, "certificate": certificate.filter(|_| self.genesis.is_some()),
             }),
             header,
             not_proven: &[],

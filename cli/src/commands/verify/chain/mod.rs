@@ -366,15 +366,24 @@ fn text(report: &ChainCheckReport) -> String {
     };
     let rows: Vec<Vec<String>> = report.nodes.iter().map(row).collect();
     let changes = grouped(report.validator_set_changes);
+    let (checked, blocks) = (report.headers_checked, report.to.0 - report.from.0);
+    let mut headers = format!("{} of {}", grouped(checked), grouped(blocks));
+    if checked < blocks {
+        headers += ": a light client skips headers while trusted validators sign a later one";
+    }
+    let verdict = format!(
+        "yes: block {} is certified. Transactions and states were not checked",
+        grouped(report.to.0)
+    );
     format!(
         "{}{}",
         fields(&[
             ("from", grouped(report.from.0)),
             ("to", grouped(report.to.0)),
             ("block", report.hash.to_string()),
-            ("headers checked", grouped(report.headers_checked)),
+            ("headers checked", headers),
             ("validator changes", format!("{changes} seen")),
-            ("verified", "yes: all certificates are valid".into()),
+            ("verified", verdict),
         ]),
         table(&["NODE", "BLOCK", ""], &rows)
     )

@@ -1,0 +1,49 @@
+//! The client keys of a testnet, and the file `accounts.json` with their accounts.
+//!
+//! The explorer gets the names from a node, which must not read the keys themselves.
+
+use super::Testnet;
+use crate::failure::{Failure, Result};
+use ledger::{hash::Address, store::disk::write_atomic};
+use node::config::{ACCOUNTS_FILE, KeyFile, is_name};
+use std::{collections::BTreeMap, fs};
+
+impl Testnet {
+    /// The names of the client keys, sorted.
+    pub fn client_keys(&self) -> Result<Vec<String>> {
+        let dir = self.keys_dir();
+        if !dir.exists() {
+            return Ok(Vec::new());
+        }
+        let read = fs::read_dir(&dir).map_err(|e| Failure::io("cannot read", &dir, &e))?;
+        let names = read.flatten().filter(|entry| entry.path().is_file());
+        let names = names.map(|entry| entry.file_name().to_string_lossy().into_owned());
+        let mut names: Vec<String> = names.filter(|name| is_name(name)).collect();
+        names.sort();
+        Ok(names)
+    }
+
+    /// The account of each client key. Unreadable keys are skipped; using one reports the error.
+    pub fn client_accounts(&self) -> Result<BTreeMap<String, Address>> {
+        let with_account = |name: String| {
+            let file = KeyFile::read(&self.keys_dir().join(&name));
+            let (_, account) = file.and_then(|file| file.identity()).ok()??;
+            Some((name, account))
+        };
+        let names = self.client_keys()?.into_iter();
+        Ok(names.filter_map(with_account).collect())
+    }
+
+    /// Brings `accounts.json` up to date, if this folder has the nodes of a testnet.
+    pub fn publish_accounts(&self) -> Result {
+        if self.members()?.is_empty() || !self.genesis_file().is_file() {
+            return Ok(());
+        }
+        let file = self.dir().join(ACCOUNTS_FILE);
+        let text = serde_json::to_vec_pretty(&self.client_accounts()?).unwrap_or_default();
+        if fs::read(&file).is_ok_and(|old| old == text) {
+            return Ok(());
+        }
+        Ok(write_atomic(&file, &text)?)
+    }
+}
