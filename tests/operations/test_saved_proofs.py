@@ -20,7 +20,7 @@ LATER_SECONDS = 400 * 24 * 3600
 # Its method `burn` returns at once.
 IDLER = BURNER.replace(bytes.fromhex("03400c000b"), bytes.fromhex("0101010101"))
 # Fields that the same code checks in each kind of answer.
-SHARED = ("trust_path", "header", "certificate", "block")
+SHARED = ("trust_path", "header", "certificate", "block", "applied_in")
 # Becomes a second field of the same name in the file.
 TWICE = "<twice>"
 
@@ -143,6 +143,9 @@ class Pruned(Auditor):
                 self.assertIn(report["assumption"], text_of(self.program, f"verify answer answer.json {GENESIS}"))
                 self.assertFalse(set(SHARED) & set(report["not_proven"]))
                 self.assertEqual("absent" in report["proven"], kind.startswith("no "))
+                # A trusted block does not prove the time of an earlier one.
+                if kind == "reference":
+                    self.assertEqual(report["proven"].pop("time"), self.saved["payment"]["block"]["time"])
                 self.assert_has(self.verified(answer, self.trust(answer)), assumption=None, proven=report["proven"])
         proven = {kind: self.verified(self.saved[kind])["proven"] for kind in ("payment", "failure", "call")}
         self.assert_has(proven["payment"], status="committed", memo="rent", reference="INV-7")
@@ -179,7 +182,9 @@ class Pruned(Auditor):
             is_listed = how != "repeat" and names & set(report["not_proven"])
             # A file may leave out a field, or a step that the light client can skip.
             says_less = how == "remove" or (how, path[-1]) == ("remove item", "light_blocks")
-            is_same = (report["about"], report["proven"]) == (original["about"], original["proven"])
+            shown = {name: value for name, value in report["proven"].items() if value is not None or not says_less}
+            proven = original["proven"] | shown if says_less else shown
+            is_same = (report["about"], proven) == (original["about"], original["proven"])
             # One proof shows the absence of all entries in a gap of the tree.
             is_absent_too = (how, path[0]) == ("change", "absent") and report["proven"]["absent"] == edited["absent"]
             # The fields of the items that have moved are listed.

@@ -8,6 +8,8 @@ from promises import Promise, expect
 from sending import can_send
 from world import EVERYBODY, World, step
 
+from tintype import Genesis, verify_answer
+
 LATER_SECONDS = 400 * 24 * 3600
 KEPT_PROOFS_MAX = 3
 
@@ -53,6 +55,8 @@ def save_proof(world: World) -> None:
         code, report = command(world.program, "verify", "answer", file, "--genesis", genesis, clock=LATER_SECONDS)
         is_true = code == 0 and report["proven"] | truth == report["proven"]
         expect(is_true, Promise.READ, f"{file.name} shows {report!s:.500}, and not {truth}")
+        in_python = verify_answer(file.read_text(), Genesis.load(genesis)).proven
+        expect(in_python == report["proven"], Promise.READ, f"Python reads {file.name} as {in_python!s:.500}")
         if chain_id != world.net.chain_id:
             _, report = command(world.program, "verify", "answer", file, "--genesis", world.net.genesis_file)
             expect(report.get("needed_chain_id") == chain_id, Promise.PAST, f"{file.name} names no genesis: {report}")

@@ -15,12 +15,13 @@ import { escape, genesisIn, query, request } from './http.js';
 import { readIdentity } from './identity.js';
 import { asRequest, checkOptions, hasAll, isMapped, unicode } from './input.js';
 import { rangeQuery, readRange } from './key-range.js';
-import { headerHash, LightClient, trustBlock, trustGenesis } from './light.js';
+import { checkpointIn, headerHash, LightClient, trustBlock, trustGenesis } from './light.js';
 import { usesPrograms, withFacts } from './meaning.js';
 import { addressOrPrefix, digitsOf, historyOf, isPrefix, pathOf } from './paths.js';
 import { contradicts, headOf } from './position.js';
 import { concernsByProgram, methodName, programAddress, programFailure, programName, programsAmong, queryArguments, receiptIn, withExactJson } from './programs.js';
 import { AT_ONE_NODE, isAbsence, readReference, readUnit } from './references.js';
+import { readerOf, saveProof } from './save-proof.js';
 import { checkKey, Sender } from './sender.js';
 import { momentText, readStatement } from './statement.js';
 import { asExecuted, concerns, isInBlock, readContent } from './transaction.js';
@@ -436,6 +437,23 @@ export class Client {
     return (await this.#askFresh({ minHeight }, read)).statement;
   }
 
+  /**
+   * The text of a file that `verifyAnswer` and `tintype verify answer` verify without any node. For an entry that
+   * does not exist, it proves the absence.
+   * @param {import('./save-proof.js').ProofSubject} of
+   * @param {AtHeight} [at] a transaction and a block take no `height`
+   * @returns {Promise<string>}
+   */
+  async saveProof(of, at = {}) {
+    const read = readerOf(of);
+    const isOfState = !('transaction' in of || 'block' in of);
+    checkOptions(at, isOfState ? ['height', 'minHeight'] : ['minHeight']);
+    const [height, isLatest] = [isOfState ? at.height : undefined, isOfState || ('block' in of && of.block === 'latest')];
+    const genesis = this.#trust === undefined || checkpointIn(this.#trust) ? undefined : genesisIn(this.#trust);
+    const save = (/** @type {Target} */ node) => saveProof(this.#checked(node), read, height, genesis);
+    return (await this.#askFresh({ height, minHeight: at.minHeight }, save, (saved) => (isLatest ? saved.height : Infinity))).text;
+  }
+
   /** Follows the events of the chain. @param {import('./events.js').EventOptions} [options] */
   events(options = {}) {
     return follow(this, options);
@@ -462,9 +480,9 @@ export class Client {
   /** @type {() => Promise<LightClient>} */
   #startLight() {
     const start = async (trust = '') => {
-      const [, height, hash] = /^(\d+):(?:0x)?([0-9a-f]{64})$/.exec(trust.toLowerCase()) ?? [];
-      if (!hash) return trustGenesis(genesisIn(trust));
-      return this.ask(async (node) => trustBlock(hash, await request(this.endpoint(node), `/v1/light/${height}`)));
+      const block = checkpointIn(trust);
+      if (!block) return trustGenesis(genesisIn(trust));
+      return this.ask(async (node) => trustBlock(block.hash, await request(this.endpoint(node), `/v1/light/${block.height}`)));
     };
     this.#light ??= start(this.#trust).then((trusted) => new LightClient(trusted));
     // A node that does not answer now may answer later.

@@ -142,8 +142,13 @@ export const stateKey = oneOf({
   account: struct({ address: hash }),
   space: struct({ space: text }),
   record: struct({ space: text, key_hex: bytes }),
+  open_changes: struct({ address: hash }),
+  pictures: struct({}),
 });
 
 export const account = struct({ balance: amount, nonce: u64, entries: u64, deposit: chosen });
 export const space = struct({ owner: hash, writers: list(hash), changes: u64, deposit: chosen });
 export const record = struct({ value_hex: bytes, version: u64, writer: hash, written_at: u64, deposit: chosen });
+export const validatorSets = struct({ current: validators, next: validators, after_next: validators });
+export const picture = struct({ height: u64, reports: list(struct({ node: hash, is_validator: bool, pages: list(hash), is_complete: bool })) });
+export const pictures = struct({ newest: picture, earlier: list(struct({ height: u64, hash, absent: list(hash) })), is_requested: bool });

@@ -18,8 +18,10 @@ export const Tag = {
   header: '16',
   validators: '18',
   transactionIds: '19',
+  generated: '1a',
   vote: '21',
   attestation: '23',
+  picture: '31',
 };
 
 /** Whether the page may use cryptography. Browsers allow it only over HTTPS and from localhost. */

@@ -59,3 +59,6 @@ export function toText(text) {
     return null;
   }
 }
+
+/** Like `toText`, but replaces what is not UTF-8, as nodes do in keys. @type {(text: string) => string} */
+export const toLossyText = (text) => new TextDecoder('utf-8', { ignoreBOM: true }).decode(toBytes(text));

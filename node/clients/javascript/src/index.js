@@ -4,4 +4,5 @@ export { formatAddress, formatPublicKey, parseAddress, parsePublicKey } from './
 export { Key } from './keys.js';
 export { actionOf, callOf } from './meaning.js';
 export { programAddress } from './programs.js';
+export { verifyAnswer } from './saved-proof.js';
 export { Sender } from './sender.js';

@@ -64,12 +64,12 @@ function checkProtocol({ protocol_version: protocol }) {
 }
 
 /** Also accepts a header from before a migration. @type {(header: Header) => void} */
-function checkPastProtocol(header) {
+export function checkPastProtocol(header) {
   if (header.protocol_version !== MIGRATED_PROTOCOL) checkProtocol(header);
 }
 
 /** Nodes also read a genesis with the forms that people type. @type {(value: any, name?: string) => any} */
-function inPlainForms(value, name = '') {
+export function inPlainForms(value, name = '') {
   if (Array.isArray(value)) return value.map((item) => inPlainForms(item));
   if (value && typeof value === 'object') return Object.fromEntries(Object.entries(value).map(([key, v]) => [key, inPlainForms(v, key)]));
   if (typeof value !== 'string') return value;
@@ -104,6 +104,12 @@ export async function trustGenesis(file) {
       continues: normalize(continues, genesis.continues),
     }),
   };
+}
+
+/** The block that a text names as `HEIGHT:HASH`, or else null. @type {(text: string) => { height: number, hash: string } | null} */
+export function checkpointIn(text) {
+  const [, height, hash] = /^(\d+):(?:0x)?([0-9a-f]{64})$/.exec(text.toLowerCase()) ?? [];
+  return hash ? { height: Number(height), hash } : null;
 }
 
 /** Trusts the block with this hash. @type {(trustedHash: string, block: LightBlock) => Promise<Trusted>} */
@@ -148,7 +154,7 @@ async function hasTrustedSigners(from, { header, certificate }) {
  * Verifies that more than two thirds of the validators that a header names have signed it.
  * @type {(block: LightBlock) => Promise<Trusted>}
  */
-async function verifyAlone({ header, certificate, validators }) {
+export async function verifyAlone({ header, certificate, validators }) {
   const hash = await headerHash(header);
   if (certificate.height !== header.height || certificate.block !== hash) throw invalid('its certificate is for another block');
   if ((await validatorsHash(validators)) !== header.validators) throw invalid('its header names other validators');
@@ -225,7 +231,7 @@ export class LightClient {
  * Verifies a block with as few blocks in between as possible.
  * @type {(from: Trusted, block: LightBlock, fetchBlock: FetchBlock) => Promise<Trusted>}
  */
-async function follow(from, block, fetchBlock) {
+export async function follow(from, block, fetchBlock) {
   const reached = await verifyLightBlock(from, block);
   if (reached) return reached;
   const base = from.baseHeight ?? from.header.height;
@@ -245,7 +251,7 @@ async function follow(from, block, fetchBlock) {
  * keys may have signed any number of chains.
  * @type {(from: LightBlock, block: LightBlock, fetchBlock: FetchBlock) => Promise<LightBlock>}
  */
-async function followBack(from, block, fetchBlock) {
+export async function followBack(from, block, fetchBlock) {
   const { chain, height } = block.header;
   if (height === from.header.height - 1) return withHash(from.header.parent, block);
   if (chain === from.header.chain) {
@@ -257,7 +263,7 @@ async function followBack(from, block, fetchBlock) {
 }
 
 /** Checks the hash of a block, and its validators. @type {(wanted: string, block: LightBlock) => Promise<LightBlock>} */
-async function withHash(wanted, block) {
+export async function withHash(wanted, block) {
   if ((await headerHash(block.header)) !== wanted) throw invalid('it is not in the history from before the restore');
   if ((await validatorsHash(block.validators)) !== block.header.validators) throw invalid('its header names other validators');
   return block;

@@ -128,3 +128,9 @@ async function parent(bit, left, right) {
   const content = u16.write(bit) + subtree.write(left) + subtree.write(right);
   return { hash: await hash(Tag.innerNode, content), entries: left.entries + right.entries, bytes: left.bytes + right.bytes };
 }
+
+/** The root of the tree with exactly these entries. @type {(entries: Entry[]) => Promise<string>} */
+export function rootOf(entries) {
+  const leaves = entries.map((entry) => ({ place: entry.place, subtree: ofEntry(entry) }));
+  return fold([], leaves.sort((a, b) => (a.place < b.place ? -1 : 1)), []);
+}

@@ -17,7 +17,7 @@ import { pathOf } from './paths.js';
 /** @typedef {(read: (from: import('./entries.js').CheckedNode, height?: number) => Promise<any>) => Promise<any>} AskState */
 
 const BYTES_MAX = { reference: 128, memo: 256 };
-const ABSENCE_NOTE = 'this does not cover payment lists, which record a reference only with `tx pay --reference-column`';
+export const ABSENCE_NOTE = 'this does not cover payment lists, which record a reference only with `tx pay --reference-column`';
 const ABSENCE_HELP =
   'if a list may have paid it, look for the payment with `tintype query statement ACCOUNT` before you pay. ' +
   'A transaction with this reference may also still be pending; repeating that one is safe';

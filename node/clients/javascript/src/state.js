@@ -2,18 +2,18 @@
 
 import { decode } from './codec.js';
 import { invalid } from './error.js';
-import { account, record, space, stateKey, withText } from './formats.js';
+import { account, parameters, pictures, record, space, stateKey, validatorSets, withText } from './formats.js';
 import { hash, Tag } from './hash.js';
 import { fromText } from './hex.js';
 import { verifyProof, verifyRangeProof } from './proof.js';
 
 /**
- * @typedef {{ kind: 'account', address: string } | { kind: 'space', space: string } | { kind: 'record', space: string, key_hex: string }}
- *   Name
+ * @typedef {{ kind: 'account', address: string } | { kind: 'space', space: string } | { kind: 'record', space: string, key_hex: string }
+ *   | { kind: 'parameters' | 'validators' | 'pictures' }} Name
  */
 
 /** @type {Record<string, import('./codec.js').Codec<any>>} */
-const entries = { account, space, record };
+export const entries = { account, space, record, parameters, validators: validatorSets, pictures };
 
 /** The first 7 bytes that tell a space from others. @type {(space: string) => Promise<string>} */
 const spacePrefix = async (space) => (await hash(Tag.place, `04${fromText(space)}`)).slice(0, 14);
@@ -21,7 +21,8 @@ const spacePrefix = async (space) => (await hash(Tag.place, `04${fromText(space)
 /** @type {(name: Name, key: string) => Promise<string>} */
 async function placeOf(name, key) {
   if (name.kind === 'space') return `04${await spacePrefix(name.space)}`.padEnd(64, '0');
-  const prefix = name.kind === 'record' ? `05${await spacePrefix(name.space)}` : '03';
+  // A place begins with the last byte of the number of its kind.
+  const prefix = key.slice(6, 8) + (name.kind === 'record' ? await spacePrefix(name.space) : '');
   return (prefix + (await hash(Tag.place, key))).slice(0, 64);
 }
 

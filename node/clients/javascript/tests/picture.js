@@ -1,13 +1,14 @@
 // Verifies a picture of the waiting transactions (docs/pictures.md). The client itself does not read pictures. This shows that its parts
 // suffice.
 
-import { bool, bytes, decode, fixed, hash as id, list, struct, u32, u64 } from '../src/codec.js';
+import { bytes, decode, list, struct } from '../src/codec.js';
 import { invalid } from '../src/error.js';
-import { lightBlock, report, signedTransaction, transaction } from '../src/formats.js';
+import { lightBlock, picture, signedTransaction, transaction } from '../src/formats.js';
 import { hash, signedBytes, Tag } from '../src/hash.js';
 import { isValidSignature } from '../src/keys.js';
 import { verifyLightBlock } from '../src/light.js';
-import { verifyProof } from '../src/proof.js';
+import { reporting } from '../src/picture.js';
+import { provenEntry } from '../src/state.js';
 
 /** A signed transaction as text. @type {import('../src/codec.js').Codec<string>} */
 const signed = {
@@ -19,15 +20,7 @@ const signed = {
   },
 };
 
-const picture = struct({ height: u64, reports: list(struct({ node: id, is_validator: bool, pages: list(id), is_complete: bool })) });
-const certified = struct({ newest: picture, earlier: list(struct({ height: u64, hash: id, absent: list(id) })), is_requested: bool });
 const record = struct({ block: lightBlock, proof: bytes, picture, reports: list(signed), transactions: list(signed) });
-/** A transaction whose only operation is a report. */
-const reporting = struct({ chain: id, key: id, nonce: u64, last_valid: u64, operations: u64, kind: u32, report, signature: fixed(64) });
-
-/** The key and the place of the state's entry about pictures. */
-const KEY = u32.write(7);
-const place = async () => `07${(await hash(Tag.place, KEY)).slice(0, 62)}`;
 
 /**
  * @param {import('../src/light.js').Trusted} trusted the block of the picture's height
@@ -36,9 +29,8 @@ const place = async () => `07${(await hash(Tag.place, KEY)).slice(0, 62)}`;
 export async function verifyPicture(trusted, encoded) {
   const { block, proof, picture: shown, reports, transactions } = decode(record, encoded);
   if (shown.height !== trusted.header.height || !(await verifyLightBlock(trusted, block))) throw invalid('it is of another height');
-  const entry = await verifyProof(block.header.state_root, await place(), proof);
-  const { newest } = decode(certified, entry?.value ?? '');
-  if (picture.write(newest) !== picture.write(shown)) throw invalid('the state does not certify it');
+  const entry = await provenEntry(block.header.state_root, { kind: 'pictures' }, proof);
+  if (!entry || picture.write(entry.newest) !== picture.write(shown)) throw invalid('the state does not certify it');
 
   const idOf = (/** @type {string} */ text) => hash(Tag.transactionId, text);
   const pages = new Map();

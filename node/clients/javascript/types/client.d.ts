@@ -282,6 +282,14 @@ export declare class Client {
      * @returns {Promise<Statement>}
      */
     statement(account: string, since?: import('./statement.js').Moment | null, until?: import('./statement.js').Moment | null, options?: Fresh): Promise<Statement>;
+    /**
+     * The text of a file that `verifyAnswer` and `tintype verify answer` verify without any node. For an entry that
+     * does not exist, it proves the absence.
+     * @param {import('./save-proof.js').ProofSubject} of
+     * @param {AtHeight} [at] a transaction and a block take no `height`
+     * @returns {Promise<string>}
+     */
+    saveProof(of: import('./save-proof.js').ProofSubject, at?: AtHeight): Promise<string>;
     /** Follows the events of the chain. @param {import('./events.js').EventOptions} [options] */
     events(options?: import('./events.js').EventOptions): AsyncGenerator<import("./events.js").BlockEvent | import("./events.js").NodeEvent, void, any>;
     /** The sender of a key and its account, always the same one. @type {(key: import('./keys.js').Key) => Sender} */

@@ -245,7 +245,13 @@ export declare const stateKey: import("./codec.js").Codec<({
         power: number;
     });
 }) | ({
+    kind: "open_changes";
+} & {
+    address: string;
+}) | ({
     kind: "parameters";
+} & {}) | ({
+    kind: "pictures";
 } & {}) | ({
     kind: "record";
 } & {
@@ -276,4 +282,47 @@ export declare const record: import("./codec.js").Codec<{
     writer: string;
     written_at: number;
     deposit: number;
+}>;
+export declare const validatorSets: import("./codec.js").Codec<{
+    current: {
+        address: string;
+        public_key: string;
+        power: number;
+    }[];
+    next: {
+        address: string;
+        public_key: string;
+        power: number;
+    }[];
+    after_next: {
+        address: string;
+        public_key: string;
+        power: number;
+    }[];
+}>;
+export declare const picture: import("./codec.js").Codec<{
+    height: number;
+    reports: {
+        node: string;
+        is_validator: boolean;
+        pages: string[];
+        is_complete: boolean;
+    }[];
+}>;
+export declare const pictures: import("./codec.js").Codec<{
+    newest: {
+        height: number;
+        reports: {
+            node: string;
+            is_validator: boolean;
+            pages: string[];
+            is_complete: boolean;
+        }[];
+    };
+    earlier: {
+        height: number;
+        hash: string;
+        absent: string[];
+    }[];
+    is_requested: boolean;
 }>;

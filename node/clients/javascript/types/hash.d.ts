@@ -13,8 +13,10 @@ export declare const Tag: {
     header: string;
     validators: string;
     transactionIds: string;
+    generated: string;
     vote: string;
     attestation: string;
+    picture: string;
 };
 /** Whether the page may use cryptography. Browsers allow it only over HTTPS and from localhost. */
 export declare const hasCryptography: () => boolean;

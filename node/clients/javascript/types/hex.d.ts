@@ -21,3 +21,5 @@ export declare const fromText: (text: string) => string;
 export declare function toHex(value: string | Uint8Array<ArrayBufferLike>, what?: string | undefined): string;
 /** The text of UTF-8 bytes, or null if they are something else. @type {(text: string) => string | null} */
 export declare function toText(text: string): string | null;
+/** Like `toText`, but replaces what is not UTF-8, as nodes do in keys. @type {(text: string) => string} */
+export declare const toLossyText: (text: string) => string;

@@ -44,4 +44,6 @@ export declare function verifyRangeProof(root: string, from: string, to: string,
     entries: Entry[];
     next: string | null;
 }>;
+/** The root of the tree with exactly these entries. @type {(entries: Entry[]) => Promise<string>} */
+export declare function rootOf(entries: Entry[]): Promise<string>;
 export {};

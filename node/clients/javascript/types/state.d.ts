@@ -8,7 +8,15 @@ export type Name = {
     kind: 'record';
     space: string;
     key_hex: string;
+} | {
+    kind: 'parameters' | 'validators' | 'pictures';
 };
+/**
+ * @typedef {{ kind: 'account', address: string } | { kind: 'space', space: string } | { kind: 'record', space: string, key_hex: string }
+ *   | { kind: 'parameters' | 'validators' | 'pictures' }} Name
+ */
+/** @type {Record<string, import('./codec.js').Codec<any>>} */
+export declare const entries: Record<string, import('./codec.js').Codec<any>>;
 /**
  * The entry with this name in the state with this root, or null if there is none.
  * @type {(root: string, name: Name, proof: string) => Promise<any>}

@@ -1,23 +1,23 @@
-"""Verifies a balance offline, with an answer that was saved before:
+"""Verifies a balance offline, with a proof that was saved before:
 
-curl "http://127.0.0.1:26001/v1/accounts/ADDRESS?proof=true" > answer.json
+tintype query account ADDRESS --proof --json > answer.json
 python verify_balance.py testnet/genesis.json answer.json ADDRESS
 """
 
-import json
 import sys
 from pathlib import Path
 
-from tintype import Genesis, NotVerifiedError, ProofChecker
+from tintype import Error, Genesis, parse_address, verify_answer
 
 
 def main(genesis_file: str, answer_file: str, address: str) -> None:
-    checker = ProofChecker(Genesis.load(genesis_file))
     try:
-        account = checker.account(json.loads(Path(answer_file).read_bytes()), address)
-    except NotVerifiedError as error:
+        answer = verify_answer(Path(answer_file).read_bytes(), Genesis.load(genesis_file))
+    except Error as error:
         sys.exit(f"do not believe this: {error}")
-    print(f"{address} had {account.balance} at height {account.height}: proven")
+    if answer.proven.get("address") != parse_address(address):
+        sys.exit(f"do not believe this: it is about {answer.about}")
+    print(f"{address} had {answer.proven['balance']} at height {answer.height}: proven")
 
 
 if __name__ == "__main__":

@@ -13,40 +13,12 @@ from typing import Any
 from tests.test_vectors import load
 from tintype import Genesis, Transaction
 from tintype.blocks import LightBlock
-from tintype.codec import U64, Hash, decode
+from tintype.codec import decode
 from tintype.entries import PICTURES, hashed_key
 from tintype.light import TrustedHeader
+from tintype.pictures import NodeReport, Picture, PicturesEntry
 from tintype.transactions import ReportWaiting
 from tintype.tree import verify_proof
-
-
-@dataclass(frozen=True)
-class NodeReport:
-    node: Hash
-    is_validator: bool
-    pages: tuple[Hash, ...]
-    """The ids of the transactions with the pages of the report."""
-    is_complete: bool
-
-
-@dataclass(frozen=True)
-class Picture:
-    height: U64
-    reports: tuple[NodeReport, ...]
-
-
-@dataclass(frozen=True)
-class EarlierPicture:
-    height: U64
-    hash: Hash
-    absent: tuple[Hash, ...]
-
-
-@dataclass(frozen=True)
-class PicturesEntry:
-    newest: Picture
-    earlier: tuple[EarlierPicture, ...]
-    is_requested: bool
 
 
 @dataclass(frozen=True)

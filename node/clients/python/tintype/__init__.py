@@ -59,6 +59,7 @@ from .programs import call, deploy, program_address, renounce
 from .proof_checker import ProofChecker
 from .receipts import CallResult, Program, ProgramError, ProgramEvent, QueryResult, Receipt
 from .references import AppliedReference, Unit, memo
+from .saved_proof import VerifiedAnswer, verify_answer
 from .sender import Sender
 from .statement import ProvenParts, Statement, StatementLine
 from .transactions import (
@@ -148,6 +149,7 @@ __all__ = [
     "Unit",
     "UnreachableError",
     "Unrecognized",
+    "VerifiedAnswer",
     "action_of",
     "address_of",
     "call",
@@ -163,4 +165,5 @@ __all__ = [
     "replace_key",
     "set_program_owner",
     "set_space_owner",
+    "verify_answer",
 ]

@@ -40,9 +40,11 @@ from .marks import BehindError, BlockMark, check_reached, head_from, read_head, 
 from .meaning import programs_of, uses_programs
 from .node import REQUEST_SECONDS, Node, api_path, nodes_at, waiting_once
 from .programs import checked_method, checked_name, is_program, program_address, query_arguments
-from .proof_checker import HASH_DIGITS_MIN, Document, Page, ProofChecker, read_unproven
+from .proof_checker import HASH_DIGITS_MIN, Document, Page, ProofChecker, checking, read_unproven
 from .receipts import Program, QueryResult, Receipt, query_result, reading, receipt_in
 from .references import AppliedReference, Unit, is_absence, read_reference, read_unit
+from .save_proof import ProofSource, reader_of
+from .saved_proof import verify_answer
 from .statement import Moment, Statement, StatementReader
 from .transactions import Parameters, Transaction
 
@@ -363,6 +365,51 @@ class Client:
         def read(node: Node, floor: int) -> Statement:
             check_reached(node, floor)
             return reader.read(node, [one for one in self.nodes if one is not node], floor)
+
+        return self._ask_current(read, min_height)
+
+    def save_proof(
+        self,
+        *,
+        transaction: str | None = None,
+        block: int | str | None = None,
+        account: str | None = None,
+        reference: str | None = None,
+        space: str | None = None,
+        key: bytes | None = None,
+        validators: bool = False,
+        parameters: bool = False,
+        height: int | None = None,
+        min_height: int | None = None,
+    ) -> str:
+        """The text of a file that `verify_answer` and `tintype verify answer` verify without any node.
+
+        Name one subject: `reference` goes with `account`, and `key` with `space`. For an entry that does
+        not exist, the text proves the absence. A transaction and a block take no `height`.
+        """
+        entry = {"account": account, "reference": reference, "space": space, "key": key}
+        lists = {"validators": validators, "parameters": parameters}
+        read_document = reader_of({"transaction": transaction, "block": block, **entry, **lists})
+        height, trust = checked_height(height, "height"), self.checker.trust
+        if height is not None and (transaction, block) != (None, None):
+            raise InputError("malformed", "a transaction and a block take no `height`")
+        is_latest = height is None and transaction is None and block in (None, "latest")
+
+        def read(node: Node, floor: int) -> str:
+            # Without the trusted genesis, the node's own only selects the headers.
+            genesis = trust if isinstance(trust, Genesis) else Genesis(json.dumps(node.get(api_path("genesis"))))
+            source = ProofSource(node, genesis, height)
+            with reading(), checking():
+                text = source.with_trust_path(read_document(source))
+            proof = verify_answer(text, genesis)
+            if height not in (None, proof.height):
+                message = f"{node.url} answered for another height than requested"
+                raise NotVerifiedError("verification_failed", message, "ask another node")
+            if is_latest and proof.height < floor:
+                raise BehindError.at(node, proof.height, floor)
+            if isinstance(trust, Checkpoint) and self.block(proof.height).hash != proof.block_hash:
+                raise NotVerifiedError("verification_failed", f"{node.url} runs another chain", "ask another node")
+            return text
 
         return self._ask_current(read, min_height)
 

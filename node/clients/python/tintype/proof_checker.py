@@ -116,12 +116,12 @@ class ProofChecker:
 
     def header(self, block: LightBlock) -> None:
         """Raises `NotVerifiedError` unless the header belongs to the trusted chain."""
-        with _checks():
+        with checking():
             self._verify_header(block.header, block.certificate)
 
     def block_time(self, block: LightBlock, height: int) -> int:
         """The time of the block that was requested by its height. It is verified, unless it is before the checkpoint."""
-        with _checks():
+        with checking():
             _check(block.header.height == height, "it is another block than requested")
             if self._past and height <= self._past.continues.height:
                 self._past.verify(block.header)
@@ -132,7 +132,7 @@ class ProofChecker:
     def source(self, document: Document, status: int = 404) -> StateProof:
         """What proves an answer, or that something does not exist. If `document` is another error, raises it. `status`
         is its HTTP status."""
-        with _checks():
+        with checking():
             if "error" in document and "absence" not in document:
                 error = error_from(document, status)
                 if self.trust is not None and error.code == "not_found":
@@ -144,43 +144,43 @@ class ProofChecker:
 
     def account(self, document: Document, address: str) -> Account:
         address = checked(Address, address, "the address")
-        with _checks():
+        with checking():
             entry, source = self._entry(document, account_key(address))
             return _account(entry, from_json(UnprovenAccount, document), source)
 
     def space(self, document: Document, name: str) -> Space:
         name = checked(str, name, "the space")
-        with _checks():
+        with checking():
             entry, source = self._entry(document, space_key(name))
             return _space(entry, from_json(UnprovenSpace, document), source)
 
     def record(self, document: Document, space: str, key: bytes) -> Record:
         space, key = checked(str, space, "the space"), checked_key(key)
-        with _checks():
+        with checking():
             return _record(*self._entry(document, record_key(space, key)))
 
     def parameters(self, document: Document) -> Parameters:
-        with _checks():
+        with checking():
             entry, _ = self._entry(document, hashed_key(PARAMETERS))
             return decode(Parameters, entry.value)
 
     def accounts(self, document: Document, after: str | None = None) -> Page[Account]:
         """A page of all accounts."""
-        with _checks():
+        with checking():
             entries, source, next_after = self._page(document, bytes([ACCOUNT]), after)
             pairs = zip(entries, from_json(ListedAccounts, document).accounts, strict=True)
             return [_account(entry, unproven, source) for entry, unproven in pairs], next_after
 
     def spaces(self, document: Document, after: str | None = None) -> Page[Space]:
         """A page of all spaces."""
-        with _checks():
+        with checking():
             entries, source, next_after = self._page(document, bytes([SPACE]), after)
             pairs = zip(entries, from_json(ListedSpaces, document).spaces, strict=True)
             return [_space(entry, unproven, source) for entry, unproven in pairs], next_after
 
     def records(self, document: Document, space: str, after: str | None = None) -> Page[Record]:
         """A page of the records of a space."""
-        with _checks():
+        with checking():
             if "error" in document:
                 self._entry(document, space_key(space))
             entries, source, next_after = self._page(document, records_prefix(space), after)
@@ -188,7 +188,7 @@ class ProofChecker:
 
     def block(self, document: Document, name: str | int) -> Block:
         """The block that was requested as `name`: a height, a hash or its first digits, or `latest`."""
-        with _checks():
+        with checking():
             may_be_past = name != "latest"
             _check_protocol_of(document, may_be_past)
             block = from_json(Block, {**document, "verified": self.trust is not None})
@@ -216,7 +216,7 @@ class ProofChecker:
 
     def transaction(self, status: TransactionStatus, block: Block) -> TransactionStatus:
         """Checks that a transaction is in a block with this result. Returns the status as verified if the block is."""
-        with _checks():
+        with checking():
             at = status.index or 0
             is_same_block = (status.height, status.block_hash) == (block.height, block.hash)
             _check(is_same_block, "the transaction is in another block")
@@ -230,7 +230,7 @@ class ProofChecker:
     def detail(self, detail: TransactionDetail, block: Block) -> TransactionDetail:
         """Checks that a transaction is in a block, with its position and its outcome. Returns it as verified if the
         block is."""
-        with _checks():
+        with checking():
             at = detail.index
             _check(block.transactions[at : at + 1] == (detail.id,), "a transaction is not in its block")
             expected = (block.height, block.time, block.outcomes[at])
@@ -307,7 +307,7 @@ class ProofChecker:
 
 def read_unproven(kind: type[A], document: Document) -> A:
     """Reads an answer that has no proof."""
-    with _checks():
+    with checking():
         _check(isinstance(document, dict), "it is not an object")
         return from_json(kind, {**document, "verified": False})
 
@@ -353,7 +353,7 @@ def _check(is_true: bool, otherwise: str) -> None:
 
 
 @contextmanager
-def _checks() -> Iterator[None]:
+def checking() -> Iterator[None]:
     """Converts the errors of all checks inside it."""
     try:
         yield
