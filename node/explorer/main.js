@@ -1,5 +1,6 @@
 // Starts the page, and follows its address.
 
+import { listenToDrops } from './lib/dropped.js';
 import { chainIn, nameChain, withChain } from './lib/routes.js';
 import { throttle } from './lib/throttle.js';
 import { watch } from './network/connection.js';
@@ -43,4 +44,5 @@ function draw(summary) {
 
 await page.open();
 listenToTop();
+listenToDrops(() => page.context.redraw());
 watch(throttle(draw));

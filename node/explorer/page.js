@@ -115,6 +115,7 @@ export class Page {
       this.#chain.client.nodes = summary.urls;
       this.#samples.refresh(this.#chain.client);
       this.#chain.readUnit();
+      this.#chain.readNames();
     }
     this.#samples.observe(summary);
     this.#openChain();
@@ -151,7 +152,7 @@ export class Page {
     try {
       const [{ views }, { Chain }] = await Promise.all([import('./views/index.js'), import('./lib/chain.js')]);
       const chain = await Chain.open(this.#network.urls, this.#named);
-      await chain.readUnit();
+      await Promise.all([chain.readUnit(), chain.readNames()]);
       this.#chain = chain;
       this.#isChainOld = resets !== this.#network.reset?.count;
       this.#views = views;

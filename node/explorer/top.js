@@ -10,7 +10,8 @@ const PAGES = [
   ['blocks', 'Blocks', 'block', 'transaction'],
   ['state', 'State', 'account', 'space', 'program', 'record'],
   ['snapshots', 'Snapshots', 'snapshot', 'changes'],
-  ['nodes', 'Nodes', 'difference'],
+  ['nodes', 'Nodes', 'node', 'difference'],
+  ['proof', 'Verify'],
 ];
 
 /** @type {(context: Context) => void} */

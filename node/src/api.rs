@@ -24,7 +24,7 @@ mod tests {
     use std::io::Read;
 
     /// A phone on a slow connection shows the page within a second or two.
-    const COMPRESSED_MAX: usize = 210_000;
+    const COMPRESSED_MAX: usize = 250_000;
 
     #[test]
     fn the_whole_explorer_is_small() {

@@ -30,12 +30,12 @@ export function flow(summary) {
   const waiting = nodes.filter((node) => node.answers);
   const most = Math.max(...waiting.map((node) => node.waiting), 0);
   const label = last
-    ? `${counted(most, 'transaction')} waiting. Block ${count(last.height)} has ${counted(last.sent, 'transaction')}.`
+    ? `${counted(most, 'transaction')} pending. Block ${count(last.height)} has ${counted(last.sent, 'transaction')}.`
     : '';
   const height = isQuiet(summary) ? HEIGHT_QUIET : HEIGHT;
   const bottom = height - BELOW;
   return drawing('flow', height, label, (width) => [
-    h('text', { class: 'soft', x: 0, y: 12 }, 'waiting'),
+    h('text', { class: 'soft', x: 0, y: 12 }, 'pending'),
     h('text', { class: 'soft', x: WAITING_WIDTH + 14, y: 12 }, 'final, newest first'),
     drawWaiting(waiting, most, bottom),
     h('path', { class: 'border', d: `M${WAITING_WIDTH} 24V${bottom}` }),

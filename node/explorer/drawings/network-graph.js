@@ -4,6 +4,7 @@
 // proposers, and dots are the votes that came back. All of them were really there.
 
 import { h } from '../lib/element.js';
+import { link } from '../lib/routes.js';
 import { duration, firstOf, shortened } from '../lib/text.js';
 import { isCut, isSlow } from '../network/faults.js';
 import { colorOf, drawing } from './drawing.js';
@@ -113,11 +114,11 @@ function drawNode(node, summary, { x, y }, radius, label) {
   const classes = [colorOf(node.number), isFailing(node) && 'failing', doing === 'proposes' && 'proposing', !node.isValidator && 'follower'];
   const circle = { cx: x, cy: y, r: node.isValidator ? radius : radius * 0.85 };
   return h(
-    'g',
-    { key: node.name, class: `node ${classes.filter(Boolean).join(' ')}` },
+    'a',
+    { key: node.name, href: link('node', node.name), tabindex: -1, class: `node ${classes.filter(Boolean).join(' ')}` },
     h('circle', { class: 'disc', ...circle }),
     hasRing && h('circle', { class: 'ring', ...circle }),
-    h('text', { class: 'number', x, y: y + 4, 'text-anchor': 'middle' }, node.number),
+    h('text', { class: 'number', x, y: y + 4, 'text-anchor': 'middle' }, node.label),
     label && [h('text', label, shortened(node.name, 12)), h('text', { ...label, y: label.y + 16, class: 'doing' }, doing)],
   );
 }

@@ -42,10 +42,10 @@ export function drawPicture(picture, nodes, names) {
   const unit = unitOf(picture);
   const all = [...parts, ...missing.map((node) => ({ node, waiting: null }))].map((part) => {
     const node = nodes.find(({ address }) => address === part.node);
-    return { ...part, name: node?.name ?? names.of(part.node), number: node?.number };
+    return { ...part, name: node?.name ?? names.of(part.node), number: node?.number, index: node?.index ?? nodes.length };
   });
-  all.sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
-  const label = all.map(({ name, waiting }) => `${waiting ?? 'an unknown number of'} waiting at ${name}`).join(', ');
+  all.sort((a, b) => a.index - b.index || a.name.localeCompare(b.name, 'en', { numeric: true }));
+  const label = all.map(({ name, waiting }) => `${waiting ?? 'an unknown number of'} pending at ${name}`).join(', ');
   const isLarge = all.length > CONNECTED_MAX_PHONE;
   return drawing('picture', isLarge ? 460 : 380, label, (width, height) => {
     // On a phone there is no room for names beside the circles.
@@ -98,7 +98,7 @@ function drawPart({ node, name, number, waiting }, unit, { x, y }, radius, label
     h('circle', { class: waiting === null ? 'disc missing' : 'disc colored', cx: x, cy: y, r: radius }),
     squares,
     h('text', label, shortened(name, 13)),
-    h('text', { ...label, y: label.y + 16, class: 'soft' }, waiting === null ? 'no report' : `${count(waiting)} waiting`),
+    h('text', { ...label, y: label.y + 16, class: 'soft' }, waiting === null ? 'no report' : `${count(waiting)} pending`),
   );
 }
 

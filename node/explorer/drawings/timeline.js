@@ -35,7 +35,7 @@ export function timeline(heights, facts, current) {
         const size = Math.max(((HEIGHT - TOP) * (number ?? 0)) / most, 3);
         const middle = 8 + column * step;
         const bar = { x: middle - wide / 2, y: HEIGHT - size, width: wide, height: size, rx: Math.min(2.5, size / 2) };
-        const title = [`block ${count(height)}`, timeOf(height), number !== undefined && `${counted(number, 'transaction')} waiting`];
+        const title = [`block ${count(height)}`, timeOf(height), number !== undefined && `${counted(number, 'transaction')} pending`];
         return h(
           'a',
           { key: height, href: link('snapshot', height), tabindex: -1 },

@@ -7,7 +7,7 @@
 import { hasCryptography } from '../../clients/javascript/src/hash.js';
 import { invalid } from '../../clients/javascript/src/error.js';
 import * as forms from '../../clients/javascript/src/identity.js';
-import { LightClient, trustBlock, trustGenesis } from '../../clients/javascript/src/light.js';
+import { headerHash, LightClient, trustBlock, trustGenesis } from '../../clients/javascript/src/light.js';
 import { request, stringifyExactly } from '../../clients/javascript/src/http.js';
 import { PageClient, withToken } from '../network/page-client.js';
 import { Names } from './names.js';
@@ -21,8 +21,8 @@ import { Names } from './names.js';
  */
 
 const ANSWER_MAX_MS = 3000;
-/** How often a chain without a unit is asked whether it has got one. */
-const UNIT_POLL_MS = 5000;
+/** How often a node is asked for new names, and a chain without a unit whether it has got one. */
+const POLL_MS = 5000;
 /** Where the ids are remembered that came in addresses. */
 const REMEMBERED = 'tintype-chains';
 
@@ -46,6 +46,7 @@ export class Chain {
 
   #light;
   #nextUnitPoll = 0;
+  #nextNamesPoll = 0;
   #fetchBlock = (/** @type {number} */ height, query = '') => this.client.get(`/v1/light/${height}${query}`);
 
   /**
@@ -75,9 +76,28 @@ export class Chain {
     this.#nextUnitPoll = Infinity;
     const read = async () => {
       this.names.unit = await this.client.unit().catch(() => null);
-      this.#nextUnitPoll = Date.now() + UNIT_POLL_MS;
+      this.#nextUnitPoll = Date.now() + POLL_MS;
     };
     await Promise.race([read(), new Promise((resolve) => setTimeout(resolve, ANSWER_MAX_MS))]);
+  }
+
+  /** Reads the names of a testnet's keys. They cannot replace a name that is known already. */
+  async readNames(isUrgent = false) {
+    if (!isUrgent && Date.now() < this.#nextNamesPoll) return;
+    this.#nextNamesPoll = Date.now() + POLL_MS;
+    const signal = AbortSignal.timeout(ANSWER_MAX_MS);
+    const { accounts = {} } = await request(withToken(this.client.nodes[0]), '/v1/network', undefined, signal).catch(() => ({}));
+    this.names.add(Object.entries(accounts).map(([name, address]) => ({ name, address: `${address}` })));
+  }
+
+  /**
+   * The header of a height, and the validators whose votes its certificate has.
+   * @type {(height: number) => Promise<{ header: any, signers: string[], verified: boolean }>}
+   */
+  async certified(height) {
+    const [header, verified] = [await this.header(height), this.#light !== null];
+    const { signatures } = await this.certificate({ height, hash: verified ? await headerHash(header) : '', verified });
+    return { header, signers: signatures.map(({ validator }) => validator), verified };
   }
 
   /**
@@ -100,7 +120,7 @@ export class Chain {
 
   /**
    * The certificate of a block: the validators that voted for it, and the round. It is checked if the hash of the block is verified.
-   * @type {(block: import('../../clients/javascript/src/client.js').Block) => Promise<{ round: number, signatures: { validator: string }[] }>}
+   * @type {(block: { height: number, hash: string, verified: boolean }) => Promise<{ round: number, signatures: { validator: string }[] }>}
    */
   certificate({ height, hash, verified }) {
     return this.client.ask(async (node) => {

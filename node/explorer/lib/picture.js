@@ -1,21 +1,10 @@
 // Pictures: which transactions waited where in the whole network (docs/pictures.md).
 
-import { bool, decode, fixed, hash as id, list, struct, u32, u64 } from '../../clients/javascript/src/codec.js';
+import { decode } from '../../clients/javascript/src/codec.js';
 import { invalid } from '../../clients/javascript/src/error.js';
-import { report } from '../../clients/javascript/src/formats.js';
 import { hash, Tag } from '../../clients/javascript/src/hash.js';
-import { verifyProof } from '../../clients/javascript/src/proof.js';
-
-const picture = struct({ height: u64, reports: list(struct({ node: id, is_validator: bool, pages: list(id), is_complete: bool })) });
-const certified = struct({ newest: picture, earlier: list(struct({ height: u64, hash: id, absent: list(id) })), is_requested: bool });
-/** A transaction whose only operation is a report. */
-const reporting = struct({ chain: id, key: id, nonce: u64, last_valid: u64, operations: u64, kind: u32, report, signature: fixed(64) });
-
-const PICTURE_TAG = '31';
-/** Reports list the transactions of other validators by the first 16 bytes of their ids. */
-const PREFIX_DIGITS = 32;
-/** The key of the state's entry about pictures. */
-const KEY = u32.write(7);
+import { certifies, PREFIX_DIGITS, reporting } from '../../clients/javascript/src/picture.js';
+import { provenEntry } from '../../clients/javascript/src/state.js';
 
 /**
  * What waited at a height. `parts` says how many waited with each node, and `in_flight` what a node had accepted and another did not have yet.
@@ -67,13 +56,10 @@ export async function readPicture(chain, height) {
  * @type {(shown: any, height: number, root: string, proof: string) => Promise<boolean>}
  */
 async function isCertified(shown, height, root, proof) {
-  const entry = await verifyProof(root, `07${(await hash(Tag.place, KEY)).slice(0, 62)}`, proof);
-  const { newest, earlier } = decode(certified, entry?.value ?? '');
-  const encoded = picture.write(shown);
-  if (newest.height === height) return picture.write(newest) === encoded;
-  const known = earlier.find((one) => one.height === height)?.hash;
-  if (known !== (await hash(PICTURE_TAG, encoded))) throw invalid('the state does not certify this picture');
-  return true;
+  const pictures = await provenEntry(root, { kind: 'pictures' }, proof);
+  if (pictures && shown.height === height && (await certifies(pictures, shown))) return true;
+  if (pictures?.newest.height === height) return false;
+  throw invalid('the state does not certify this picture');
 }
 
 /** @type {(shown: any, reports: string[]) => Promise<Partial<Picture>>} */

@@ -125,7 +125,7 @@ const OPERATIONS = {
   report_waiting: ({ height, transactions }) => [
     'reported',
     'report',
-    transactions === 0 ? ' that nothing waited at ' : ` ${counted(transactions, 'transaction')} waiting at `,
+    transactions === 0 ? ' that nothing was pending at ' : ` ${counted(transactions, 'transaction')} pending at `,
     h('a', { href: link('snapshot', height) }, `block ${count(height)}`),
   ],
   take_snapshot: () => ['asked', 'ask', ' for a snapshot'],

@@ -18,6 +18,8 @@ const OPEN_BUSY_MS = 700;
 const BUSY_PER_SECOND = 5;
 const BUSY_SHOWN = 2;
 const RETRY_MS = 1000;
+/** A stream on a slow link needs some time for its first blocks. */
+const SILENCE_MAX_MS = 3000;
 /** This many blocks wait to be opened. Of the others, empty ones are skipped first, and then the oldest. */
 const WAITING_MAX = 16;
 /** At the start, many blocks come at once, and the newest one comes last. */
@@ -33,6 +35,7 @@ export class BlockReader {
   /** It has connections of its own, so that one knows which node sends the events. */
   #stream = new PageClient([]);
   #connection = new AbortController();
+  #connectedAt = 0;
   /** The next block. 0 if this is not known yet. */
   #from = 0;
   /** Blocks up to this height were there before the page was opened. */
@@ -63,6 +66,7 @@ export class BlockReader {
     for (;;) {
       this.#stream.nodes = this.#network.urls;
       this.#connection = new AbortController();
+      this.#connectedAt = Date.now();
       try {
         this.#from ||= await this.#firstHeight();
         const { blocks, chain } = this.#network;
@@ -108,6 +112,16 @@ export class BlockReader {
     const [first] = this.#stream.nodes;
     const missesBlocks = blocks.last && height > blocks.last.height + 1;
     if (missesBlocks || (first !== urls[0] && this.#network.hasFailed(first))) this.#connection.abort();
+  }
+
+  /** Opens the stream again if it is silent while the nodes get blocks, as after the browser has frozen this page. */
+  checkStream() {
+    const { blocks, height } = this.#network;
+    const missed = height - (blocks.last?.height ?? height);
+    if (missed <= 1 || Date.now() < Math.max(blocks.arrived, this.#connectedAt) + SILENCE_MAX_MS) return;
+    if (missed > HISTORY_LOADED) this.#from = 0;
+    this.#connectedAt = Date.now();
+    this.#connection.abort();
   }
 
   /** The chain went back, or the node has begun a new one. */

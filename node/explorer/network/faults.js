@@ -46,13 +46,15 @@ export function isCut(faults, from, to) {
 export const isSlow = (faults, a, b) =>
   faults.some((fault) => fault.kind === 'link' && fault.nodes.every((name) => name === a || name === b));
 
-/** The same words as in `tintype testnet status`. @type {(fault: Fault) => string} */
-export function describeFault(fault) {
+/** The same words as in `tintype testnet status`. @type {(fault: Fault, nodes?: { name: string }[]) => string} */
+export function describeFault(fault, nodes = []) {
   if (fault.kind === 'diverged') return `diverged: ${fault.node} has a wrong balance`;
   if (fault.kind === 'link') return describeLink(fault);
   const groups = fault.groups.map((group) => firstOf(group, NAMES_MAX).join(', '));
   if (fault.one_way) return `one-way partition: messages from ${groups[0]} to all other nodes are lost`;
+  const others = nodes.map(({ name }) => name).filter((name) => !fault.groups.flat().includes(name));
   if (groups.length === 1) groups.push('all other nodes');
+  else if (others.length > 0) groups.push(firstOf(others, NAMES_MAX).join(', '));
   return `partition: ${groups.join(' | ')}`;
 }
 

@@ -90,7 +90,7 @@ function describeNotices(nodes) {
 }
 
 /** @type {(summary: Summary) => Part[]} */
-function describeChain({ nodes, tolerance, validatorsNeeded, last, now, problems }) {
+function describeChain({ nodes, tolerance, validatorsNeeded, last, now, stillMs, problems }) {
   const reachable = nodes.filter(({ url }) => url !== null);
   const answering = nodes.filter(({ answers }) => answers);
   if (answering.length > 0 && answering.every(({ divergedAt }) => divergedAt)) return [{ text: 'No other node answers.' }];
@@ -115,13 +115,12 @@ function describeChain({ nodes, tolerance, validatorsNeeded, last, now, problems
   // Without a node that tells them, the validators are not known yet.
   if (!last || validators.length === 0) return connecting;
   const absent = validators.filter(({ isVoting }) => isVoting === false);
-  const idle = now - last.arrived;
   if (tolerance && tolerance.spare_power < 0) {
     const why = { text: `. ${shortage(validators.length - absent.length, validators.length, validatorsNeeded)}` };
-    return [{ text: idle > STOP_MS ? 'The chain is stalled. ' : 'The chain has no quorum. ', isWrong: true }, ...describe(absent), why];
+    return [{ text: now - last.arrived > STOP_MS ? 'The chain is stalled. ' : 'The chain has no quorum. ', isWrong: true }, ...describe(absent), why];
   }
   // The votes of a chain that stands still are old, and say nothing about the next failure.
-  if (idle > PAUSE_MAX_MS || (standsStill && !isRecent)) {
+  if (stillMs > PAUSE_MAX_MS || (standsStill && !isRecent)) {
     const troubles = describe(validators);
     const why = troubles.length > 0 ? [...troubles, { text: '.' }] : [{ text: asSentence(problems[0]) }];
     return [{ text: 'The chain is stalled. ', isWrong: true }, ...why];

@@ -39,6 +39,8 @@ export class Network {
   validators = [];
   /** By their public keys. @type {Map<string, string | null>} */
   validatorNames = new Map();
+  /** The names of the validators in the genesis. @type {string[]} */
+  founders = [];
   blocks = new Blocks();
   certificates = new Certificates();
   roots = new Roots();
@@ -66,6 +68,10 @@ export class Network {
   #aliases = new Set();
   /** How far the node's clock is ahead of the browser's. */
   #clockOffsetMs = 0;
+  /** The highest block that a node has reported, and when. */
+  #highest = { height: 0, at: 0 };
+  /** When a node has last answered. */
+  #answeredAt = 0;
 
   /**
    * Reads the node's clock from the `Date` header of an answer. Browsers hide that header for other origins.
@@ -140,6 +146,9 @@ export class Network {
       if (goesOn || endpoint !== this.endpoints[0]) return this.failed(url, now, 'foreign');
       this.wentBack(true);
     }
+    // The first height says nothing about when it was reached.
+    if (status.height > this.#highest.height) this.#highest = { height: status.height, at: endpoint.status ? now : this.#highest.at };
+    this.#answeredAt = now;
     const behind = Math.max(this.height - status.height, 0);
     Object.assign(endpoint, { status, failed: null, behind, barrier: null });
     // The page may have been opened by another name of the same node, such as `localhost`.
@@ -157,7 +166,8 @@ export class Network {
    */
   wentBack(isNewChain, from = this.height) {
     this.reset = { count: (this.reset?.count ?? 0) + 1, from, isNewChain };
-    if (isNewChain) this.chain = null;
+    if (isNewChain) [this.chain, this.founders] = [null, []];
+    this.#highest = { height: 0, at: 0 };
     // A node that is down would keep its old height.
     for (const endpoint of this.endpoints) endpoint.status &&= { ...endpoint.status, height: 0, fault_tolerance: null };
     this.pending = [];
@@ -245,6 +255,8 @@ export class Network {
       earliest: this.earliest,
       validatorsNeeded: validatorsNeeded(this.validators.map(({ power }) => power)),
       last: this.blocks.last && { ...this.blocks.last, arrived: this.blocks.arrived },
+      /** For how long the nodes' answers have shown no new block. A page that was frozen, or whose stream hangs, has seen no stall. */
+      stillMs: this.#answeredAt - Math.max(this.blocks.arrived, this.#highest.at),
       speed,
       bars: this.blocks.bars(now),
       blocks: this.#readable.blocks,

@@ -20,11 +20,11 @@ import { unknown } from './verdict.js';
  *   | 'waiting' | 'unknown'} Condition
  */
 /**
- * `number` is its place in all lists, and decides its color. `since` is the time at which it
+ * `index` is its place in all lists. `number` decides its color, and `label` is in its circle. `since` is the time at which it
  * stopped answering. `isVoting` is null if that is unknown, and `absence` its entry among the
  * `absent_validators`. `isSeen` means that it has answered this page, and `answers` that it still does.
  * `problems` are its own, and `reports` are about others. `misses` has the addresses that it calls absent.
- * @typedef {{ number: number, name: string, address: string | null, public_key: string | null, url: string | null, power: number,
+ * @typedef {{ index: number, number: number, label: string, name: string, address: string | null, public_key: string | null, url: string | null, power: number,
  *   isValidator: boolean, isVoting: boolean | null, absence: any, standsStill: boolean, condition: Condition, since: number | null,
  *   isSeen: boolean, barrier: Endpoint['barrier'], height: number, behind: number, waiting: number, peers: number, sync: any,
  *   remedy: { action: string, condition: string | null } | null, answers: boolean, isCurrent: boolean, isTestnet: boolean,
@@ -43,6 +43,8 @@ import { unknown } from './verdict.js';
 /** A node that was just added answers after this time. */
 const NEW_MS = 10_000;
 const LAG_MAX_MS = 3000;
+/** As in `style.css`. */
+const COLORS = 8;
 /** Every healthy node repeats these problems of a validator or of the chain. */
 const ECHO = /^validator .* (is absent since|has signed another state root) |^the chain is stalled/;
 
@@ -74,7 +76,7 @@ export function findWitness(answering, blocksPerSecond) {
  *   blocksPerSecond: number, now: number) => NetworkNode[]}
  */
 export function describeNodes(network, absent, blocksPerSecond, now) {
-  return pair(network).map(({ endpoint, validator, name }, number) => {
+  return pair(network).map(({ endpoint, validator, name }, index) => {
     const status = endpoint?.status;
     const absence = absent?.find(({ address }) => address === validator?.address);
     const isVoting = validator && absent ? !absence : null;
@@ -83,7 +85,8 @@ export function describeNodes(network, absent, blocksPerSecond, now) {
     const problems = answers ? status.problems : [];
     const rest = answers && !validator ? 'follows' : answers || endpoint?.isConnected ? 'running' : 'unknown';
     return {
-      number,
+      index,
+      ...lookOf(name, network.founders),
       name,
       address: validator?.address ?? endpoint?.address ?? null,
       public_key: validator?.public_key ?? status?.public_key ?? null,
@@ -127,8 +130,8 @@ export function describeNodes(network, absent, blocksPerSecond, now) {
 
 /** @type {(nodes: NetworkNode[], roots: import('./roots.js').Roots) => void} */
 export function addVerdicts(nodes, roots) {
-  for (const [number, verdict] of roots.verdicts(nodes).entries()) {
-    const node = Object.assign(nodes[number], { verdict });
+  for (const [index, verdict] of roots.verdicts(nodes).entries()) {
+    const node = Object.assign(nodes[index], { verdict });
     if (verdict.result !== 'unknown') node.verdictTime = roots.headers.get(verdict.height)?.time;
     if (!hasDiverged(node)) continue;
     if (node.condition !== 'down') node.condition = 'diverged';
@@ -165,10 +168,10 @@ export function isQuorumSplit(validators) {
 }
 
 /**
- * Each node once, with what this page has of it, in the order of the names.
+ * Each node once, with what this page has of it: the validators of the genesis, and then the others by name.
  * @type {(network: import('./network.js').Network) => { endpoint?: Endpoint, validator?: Validator, name: string }[]}
  */
-function pair({ endpoints, validators, validatorNames }) {
+function pair({ endpoints, validators, validatorNames, founders }) {
   const nameOf = (/** @type {Validator | undefined} */ one) => one && validatorNames.get(one.public_key);
   /** A remote that did not answer when it was added has only a name. @type {(endpoint: Endpoint, key: string, name: any) => boolean} */
   const is = ({ status, public_key, name: listed }, key, name) => {
@@ -187,7 +190,24 @@ function pair({ endpoints, validators, validatorNames }) {
   const others = validators
     .filter((validator) => !asked.some((node) => node.validator === validator))
     .map((validator) => ({ validator, name: nameOf(validator) ?? short(formatAddress(validator.address)) }));
-  return [...asked, ...others].sort((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
+  const isAdded = (/** @type {{ name: string }} */ { name }) => Number(!founders.includes(name));
+  return [...asked, ...others].sort((a, b) => isAdded(a) - isAdded(b) || a.name.localeCompare(b.name, 'en', { numeric: true }));
+}
+
+/**
+ * Depends only on the name and the genesis, so it stays the same when other nodes come and go.
+ * `node2` has the number 2, and the validators of a genesis with other names are counted. Any
+ * other node has its initials, and a color that no validator of the genesis has, if one is left.
+ * @type {(name: string, founders: string[]) => { number: number, label: string }}
+ */
+export function lookOf(name, founders) {
+  const numberIn = (/** @type {string} */ text) => /^node(\d{1,3})$/.exec(text)?.[1];
+  const number = Number(numberIn(name) ?? (founders.some(numberIn) ? -1 : founders.toSorted().indexOf(name)));
+  if (number >= 0) return { number, label: `${number}` };
+  const [, digits = '', suffix = name] = /(\d{1,2})(?:-(.+))?$/.exec(name) ?? [];
+  const taken = founders.length < COLORS ? founders.length : 0;
+  const sum = [...name].reduce((total, character) => total + (character.codePointAt(0) ?? 0), 0);
+  return { number: taken + (sum % (COLORS - taken)), label: [...suffix][0] + digits };
 }
 
 /**

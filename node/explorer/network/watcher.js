@@ -73,6 +73,7 @@ export class Watcher {
 
   /** Reads the other nodes and the names of the validators, and these until they are verified. */
   async #readNodes() {
+    if (this.#network.founders.length === 0) this.#network.founders = (await this.#client.get('/v1/genesis')).validators.map(({ name }) => `${name}`);
     this.#network.nameValidators((await this.#client.get('/v1/validators')).validators);
     const [source] = this.#network.urls;
     // Another host has its own names and addresses for the nodes. Those of a testnet have one list.
@@ -113,12 +114,14 @@ export class Watcher {
   /** Returns false once the node is removed, or known by another URL. @type {(url: string) => Promise<boolean>} */
   async #readStatus(url) {
     const [before, chain, token] = [this.#network.urls.join(), this.#network.chain?.id, tokenOf(url)];
+    const askedAt = Date.now();
     try {
       const response = await open(withToken(url), '/v1/status', { signal: AbortSignal.timeout(ANSWER_MAX_MS) });
       this.#network.readClock(response.headers.get('date'), Date.now());
       this.#network.answered(url, parseJson(await response.text()), Date.now());
     } catch (/** @type {any} */ error) {
-      if (token !== tokenOf(url)) return this.#readStatus(url);
+      // A request that outlasts its limit by far has failed because the browser froze this page.
+      if (token !== tokenOf(url) || Date.now() > askedAt + 2 * ANSWER_MAX_MS) return this.#readStatus(url);
       // A page of another origin may not use an admin token.
       const isLocked = (error.code === 'unauthorized' && !error.details.proxy) || (error.code === 'forbidden' && token);
       // An error with a status of HTTP has reached the page, so nothing is in the way.
@@ -128,6 +131,7 @@ export class Watcher {
     }
     if (chain && chain !== this.#network.chain?.id) this.#blocks.startAgain();
     if (!chain) this.#changed();
+    this.#blocks.checkStream();
     if (this.#network.urls.join() !== before) {
       this.#client.nodes = this.#network.urls;
       this.#blocks.useOtherNode();

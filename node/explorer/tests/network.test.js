@@ -272,7 +272,7 @@ test('nobody proposes while no block comes', () => {
 
 test('a chain without blocks stands still, and the nodes say why', () => {
   const network = testnet(4);
-  network.answered(urlOf('node0'), statusOf('node0', { problems: ['the disk is full'] }), START);
+  network.answered(urlOf('node0'), statusOf('node0', { problems: ['the disk is full'] }), START + 20_000);
   assert.equal(sentence(network, 20_000), 'The chain is stalled. The disk is full.');
 });
 
@@ -338,8 +338,8 @@ test('the charts say what is true now, and not what the last sample says', async
     network.committed(blockOf(height, { time: START + 500 * height, transactions: 10 }), START + 500 * height);
   }
   network.answered(urlOf('node0'), statusOf('node0', { mempool: 4 }), START);
-  assert.match(shown(25_000), /20transactions\/s.*500 msblock time.*70 msuntil final.*4waiting/);
-  assert.match(shown(29_000), /0transactions\/s.*4 sblock time.*–until final.*4waiting/);
+  assert.match(shown(25_000), /20transactions\/s.*500 msblock time.*70 msuntil final.*4pending/);
+  assert.match(shown(29_000), /0transactions\/s.*4 sblock time.*–until final.*4pending/);
 });
 
 test('a state root that is not that of the block is found', () => {
@@ -350,7 +350,7 @@ test('a state root that is not that of the block is found', () => {
     { height: 20, results: ['agrees', 'agrees', 'unknown', 'differs'] },
     { height: 40, results: ['unknown', 'unknown', 'unknown', 'unknown'] },
   ]);
-  assert.match(nodesPage(network), /node3×differs at 20 · its API, 5 s oldnode2unknown · no state root yetnode0agrees at 20/);
+  assert.match(nodesPage(network), /node3×differs at 20 · \w+ · its API, 5 s oldnode2unknown · no state root yetnode0agrees at 20/);
 });
 
 test('the verdicts are those of the command line', () => {
@@ -387,7 +387,7 @@ test('a node that stops answering is unknown, unless its attestation speaks for 
   kill(network, 'node3', 0);
   assert.match(nodesPage(network), /The state of node3 is unknown/);
   network.roots.attested.set('k3', { height: 10, root: 'r' });
-  assert.match(nodesPage(network), /node3agrees at 10 · its attestation/);
+  assert.match(nodesPage(network), /node3agrees at 10 · \w+ · its attestation/);
   network.roots.due = 11;
   assert.match(nodesPage(network), /node3unknown · it has not attested the last snapshot/);
   says(network, 'node0', figure(4, 3));
@@ -472,6 +472,7 @@ test('the first line blames a partition only if healing it would resume the chai
   kill(network, 'node1', 100);
   assert.equal(sentence(network, 2000), `A partition has stalled the chain. node1 does not answer this page. ${advice}`);
   kill(network, 'node2', 100);
+  network.answered(urlOf('node0'), network.find(urlOf('node0')).status, START + 20_000);
   assert.match(sentence(network, 20_000), /^The chain is stalled. node1 and node2 .* simulates a partition.$/);
 });
 
@@ -497,4 +498,26 @@ test('a diverged node lists its own fault, and unknown or malformed faults are i
   assert.equal(sentence(network, 100), FINE);
   says(network, 'node2', { faults: [{ kind: 'diverged', node: 'node2' }] });
   assert.match(textOf(firstPage(network)), /node2 has a wrong balanceTo end this fault, run tintype testnet restart node2/);
+});
+
+test('a page that was frozen, or whose stream hangs, does not call a running chain stalled', () => {
+  const network = testnet(4);
+  assert.equal(sentence(network, 60_000), FINE);
+  network.answered(urlOf('node0'), statusOf('node0', { height: 70 }), START + 60_000);
+  assert.equal(sentence(network, 60_000), FINE);
+  network.answered(urlOf('node0'), statusOf('node0', { height: 70 }), START + 80_000);
+  assert.match(sentence(network, 80_000), /^The chain is stalled/);
+});
+
+test('a node keeps its number and color when others come and go', () => {
+  const network = testnet(4);
+  network.founders = ['node0', 'node1', 'node2', 'node3'];
+  const looks = () => Object.fromEntries(network.summary(START).nodes.map(({ name, number, label }) => [name, [number, label]]));
+  const before = looks();
+  network.add(['newcomer', 'node0-sentry'].map((name) => ({ ...listed(name), public_key: name })));
+  const after = looks();
+  assert.deepEqual(after, { ...after, ...before, node2: [2, '2'] });
+  assert.deepEqual([after.newcomer[1], after['node0-sentry'][1], after.newcomer[0] > 3], ['n', 's0', true]);
+  network.keepOnly(['node1', 'node2', 'node3', 'node0-sentry'].map((name) => listed(name)));
+  assert.deepEqual(looks()['node0-sentry'], after['node0-sentry']);
 });

@@ -53,7 +53,7 @@ test('a search suggests names that contain the text, and finds nodes', async (t)
   const rows = page.getByRole('table', { name: 'Results' }).getByRole('row');
   await rows.filter({ hasText: 'account' }).filter({ hasText: 'node2' }).waitFor();
   await rows.filter({ hasText: /^nodenode2/ }).getByRole('link').click();
-  await shows(page, '4 nodes', 'h1');
+  await shows(page, 'node2', 'h1');
 });
 
 test('while a page opens, it says no less than before, and shows no old block as the newest', async (t) => {
@@ -283,7 +283,7 @@ test('without cryptography, the page works and says that nothing is verified', a
   for (const [address, title] of [
     [`/account/${bob}`, 'bob'],
     [`/changes/${from}/${to}`, `What changed between blocks ${from} and ${to}`],
-    [`/snapshot/${to}`, `The whole system at block ${to}`],
+    [`/snapshot/${to}`, `Snapshot of block ${to}`],
   ]) {
     await page.goto(`${testnet.url}/#${address}`);
     await shows(page, title, 'h1');
@@ -314,7 +314,7 @@ test('agreement needs a valid certificate, and a valid attestation from a hidden
   await openAnew(page, `chain=${testnet.chain}`);
   await shows(page, 'node0unknown · no valid certificate', '.agreement');
   isForged = false;
-  await shows(page, /✓ verified here.*node3unknown · no answer or attestation.*node2agrees at \d+ · its attestation/, '.agreement');
+  await shows(page, /✓ verified here.*node3unknown · no answer or attestation.*node2agrees at \d+ · \w+ · its attestation/, '.agreement');
   heldBack = (await client.get(`/v1/attestations?height=${snapshot - 1}`)).attestations;
   await shows(page, 'node2unknown · it has not attested the last snapshot', '.agreement');
 });
@@ -327,7 +327,7 @@ test('a diverged node has a red cell that leads to the wrong entry, until it is 
   await shows(page, /Compared with node\d.*alicebalance.*tintype testnet restart node2/);
   await page.goBack();
   await testnet.run('testnet', 'restart', 'node2');
-  await shows(page, /All nodes agree.*node2agrees at \d+ · its API/, '.agreement');
+  await shows(page, /All nodes agree.*node2agrees at \d+ · \w+ · its API/, '.agreement');
   assert.equal(await page.locator('.cell.differs').count(), 0);
 });
 
@@ -342,7 +342,7 @@ test('a stopped validator differs by its attestation, even if all nodes have pru
     if (pathname === '/v1/status') answer.earliest_block = height + 2;
   });
   await openAnew(page, `chain=${testnet.chain}`);
-  await shows(page, /node2.*differs at \d+ · its attestation/, '.agreement');
+  await shows(page, /node2.*differs at \d+ · \w+ · its attestation/, '.agreement');
 });
 
 test('the page draws slow and cut links, and explains the stall until the partition is healed', async (t) => {
@@ -454,13 +454,13 @@ test('the page shows which nodes failed, and outlives its own', async (t) => {
   await testnet.run('testnet', 'kill', 'node1');
   await shows(page, /The chain is stalled\. .*node1/, '.title');
   const { id } = await testnet.run('tx', 'transfer', 'alice', 'bob', '77', '--no-wait');
-  await page.locator('.live tr').filter({ hasText: 'alice wants to send 77 to bob' }).filter({ hasText: 'waiting' }).waitFor();
+  await page.locator('.live tr').filter({ hasText: 'alice wants to send 77 to bob' }).filter({ hasText: 'pending' }).waitFor();
   await page.goto(`${testnet.url}/#/account/${bob}`);
   await shows(page, /The chain is stalled/, '.alarm');
-  await shows(page, /Waiting for a block.*alice wants to send 77 to bob/s);
+  await shows(page, /Pending.*alice wants to send 77 to bob/s);
   await page.goto(`${testnet.url}/#/transaction/${id}`);
   await shows(page, 'alice wants to send 77 to bob', 'h1');
-  assert.equal(await page.getByText(/waiting for a block/i).count(), 1);
+  assert.equal(await page.getByText(/^pending\b/i).count(), 1);
   await page.goBack();
   await page.goBack();
   await testnet.run('testnet', 'start', 'node1');

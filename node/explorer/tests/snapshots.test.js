@@ -32,22 +32,22 @@ test('a slider moves through the pictures of the whole system', async (t) => {
   const slider = page.getByRole('slider');
   await slider.focus();
   await page.keyboard.press('ArrowLeft');
-  await shows(page, 'The whole system at block', 'h1');
+  await shows(page, 'Snapshot of block', 'h1');
   const title = await page.locator('h1').innerText();
   await page.getByRole('slider').focus();
   await page.keyboard.press('ArrowRight');
   await page.locator('h1').filter({ hasNotText: title }).waitFor();
   assert.ok(await page.getByRole('slider').evaluate((element) => element === document.activeElement), 'it keeps the focus');
-  await shows(page, 'waiting', '.picture');
+  await shows(page, /pending/, '.timeline-card');
 });
 
 test('a picture is shown before any node has reported', async (t) => {
   const page = await open(t, '/snapshots');
-  await shows(page, 'What was waiting');
+  await shows(page, 'Pending at each snapshot');
   // The reports come with the next block, which takes a second on an idle chain.
   const height = await newestPicture(true);
   await page.goto(`${testnet.url}/#/snapshot/${height}`);
-  await shows(page, `The whole system at block ${height}`, 'h1');
+  await shows(page, `Snapshot of block ${height}`, 'h1');
 });
 
 test('a picture shows what was in flight, as the nodes do', async (t) => {
@@ -63,7 +63,7 @@ test('a picture shows what was in flight, as the nodes do', async (t) => {
   }
   assert.ok(busy, 'nothing waited at any height');
   const page = await open(t, `/snapshot/${busy.height}`);
-  await shows(page, 'proven', '.title');
+  await shows(page, 'proven', '.picture-card');
   const squares = await page.locator('.flight title').allTextContents();
   await shows(page, /as in the first block.*✓/s);
   const drawn = squares.map((text) => parseInt(text)).sort();
@@ -76,7 +76,7 @@ test('each snapshot is listed with its time', async (t) => {
   const page = await open(t, '/snapshots');
   const time = page.locator(`[datetime="${new Date(header.time).toISOString()}"]`);
   await page.getByRole('row').filter({ has: time }).getByRole('link', { name: `${height}`, exact: true }).click();
-  await shows(page, `The whole system at block ${height}`, 'h1');
+  await shows(page, `Snapshot of block ${height}`, 'h1');
   await time.first().waitFor();
 });
 
@@ -101,9 +101,10 @@ test('a snapshot without a picture is on all pages', async (t) => {
   const heights = [...pictures.earlier, pictures.newest].map((/** @type {{ height: number }} */ one) => one.height);
   let height = pictures.newest.height;
   while (heights.includes(height)) height -= 1;
+  const { root } = await client.get(`/v1/roots/${height}`);
   const page = await open(t, '/verification', { isAlone: true });
   await alterAnswers(page, (answer, { pathname }) => {
-    if (pathname === '/v1/snapshots') answer.snapshots.push({ height, entries: 300_000, bytes: 48e6, new_bytes: 48e6 });
+    if (pathname === '/v1/snapshots') answer.snapshots.push({ height, root, entries: 300_000, bytes: 48e6, new_bytes: 48e6 });
   });
   await openAnew(page, '');
   await page.getByRole('link', { name: `node3 at block ${height}: agrees`, exact: true }).waitFor({ state: 'attached' });
@@ -111,7 +112,7 @@ test('a snapshot without a picture is on all pages', async (t) => {
   await openAnew(page, '/snapshots');
   await page.locator('.timeline').getByRole('link', { name: new RegExp(`^block ${height} ·`), includeHidden: true }).waitFor({ state: 'attached' });
   await openAnew(page, `/snapshot/${height}`);
-  await shows(page, 'There is no picture of what was waiting then.');
+  await shows(page, 'There is no picture of what was pending then.');
   await shows(page, '300,000');
   await openAnew(page, '/snapshot/1');
   await shows(page, 'There is no snapshot of block 1.');
@@ -154,7 +155,7 @@ test('nothing is covered in the drawing of a busy moment, whatever its width', a
         const parts = nodes.map(({ address: node }) => ({ node, waiting }));
         const transactions = new Array(Math.ceil(waiting / 4)).fill('a');
         const in_flight = parts.flatMap(({ node: from }) => parts.flatMap(({ node: to }) => (from === to ? [] : [{ from, to, transactions }])));
-        const draw = () => render(place, card('two-thirds', '', null, drawPicture({ parts, missing: [], in_flight }, nodes)));
+        const draw = () => render(place, card('picture-card', '', null, drawPicture({ parts, missing: [], in_flight }, nodes)));
         draw();
         measure(place);
         draw();
@@ -206,7 +207,7 @@ test('transactions that reports list only by prefix count once', async (t) => {
     Object.assign(answer, { complete: true, waiting: [full], reports: searchParams.has('proof') ? reports : [] });
   });
   await openAnew(page, `/snapshot/${height}`);
-  await shows(page, /2 transactions were waiting.*alice sent 202 to bob/s);
+  await shows(page, /2 transactions were pending.*alice sent 202 to bob/s);
   await openAnew(page, '/snapshots');
   const row = page.getByRole('row').filter({ has: page.getByRole('link', { name: `${height}`, exact: true }) });
   await row.getByRole('cell', { name: '2', exact: true }).waitFor();

@@ -80,7 +80,7 @@ test('transactions are sentences', () => {
 test('a transaction with unknown content is listed by its id', () => {
   const shown = (/** @type {any} */ one) => textOf(transactions([{ id: ALICE, ...one }], names));
   assert.equal(shown({}), 'aaaaaaaacontent unknownunknown');
-  assert.equal(shown({ status: 'pending' }), 'aaaaaaaacontent unknownwaiting');
+  assert.equal(shown({ status: 'pending' }), 'aaaaaaaacontent unknownpending');
   assert.equal(shown({ height: 1200 }), 'aaaaaaaacontent unknown1,200');
 });
 

@@ -6,7 +6,8 @@ import { link, text } from '../lib/routes.js';
 import { count } from '../lib/text.js';
 import { history } from './history.js';
 import { movementsOfAccount } from './movements.js';
-import { card, facts, hash, heading, source, transactions } from './parts.js';
+import { card, facts, hash, heading, nodeLink, source, transactions } from './parts.js';
+import { referenceForm } from './search-state.js';
 
 /** @type {View} */
 export const account = {
@@ -27,7 +28,8 @@ export const account = {
   show(context, { found, past, movements, waiting }) {
     const { chain, names, network, route } = context;
     const { address, balance, nonce, entries, deposit } = found;
-    const key = network.nodes.find((node) => node.address === address)?.public_key;
+    const node = network.nodes.find((one) => one.address === address);
+    const key = node?.public_key;
     const about = facts([
       ['balance', names.amount(balance)],
       ['transactions made', count(nonce)],
@@ -35,15 +37,16 @@ export const account = {
       ['deposit', deposit > 0 ? names.amount(deposit) : null],
       ['address', hash(formatAddress(address))],
       ['address in hex', hash(address)],
+      ['node', node && nodeLink(node)],
       ['public key', key ? hash(formatPublicKey(key)) : null],
     ]);
     return [
       heading(names.of(address), source(link('account', address), route.at, found, chain)),
-      h('div', { class: 'column aside' }, card('list', 'Account', null, about)),
+      h('div', { class: 'column aside' }, card('list', 'Account', null, about, referenceForm({ account: address }))),
       h(
         'div',
         { class: 'column two-thirds' },
-        waiting.length > 0 && card('list', 'Waiting for a block', null, transactions(waiting, names)),
+        waiting.length > 0 && card('list', 'Pending', null, transactions(waiting, names)),
         history.show(context, past, 'What it sent and received'),
         movementsOfAccount.show(context, address, movements),
       ),

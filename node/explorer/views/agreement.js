@@ -2,7 +2,7 @@
 
 import { h } from '../lib/element.js';
 import { link } from '../lib/routes.js';
-import { count, counted, duration, named } from '../lib/text.js';
+import { count, counted, duration, named, short } from '../lib/text.js';
 import { hasCurrentNode } from '../network/roots.js';
 import { card, proof } from './parts.js';
 
@@ -49,24 +49,24 @@ function summary([differing, unknown, agreeing], isCertified) {
 /** @type {(node: NetworkNode, network: Summary) => Content} */
 function row(node, network) {
   const cells = network.columns.map(({ height, results }) => {
-    const result = results[node.number];
+    const result = results[node.index];
     const page = network.snapshots.includes(height) ? 'snapshot' : 'block';
     const href = result === 'differs' ? link('difference', height, node.name) : link(page, height);
     const title = `${node.name} at block ${count(height)}: ${result}`;
     return h('a', { key: height, class: `cell ${result} ${results.includes('differs') ? 'disputed' : ''}`, href, title, tabindex: -1 }, result === 'differs' && '×');
   });
-  return h('div', { key: node.name }, h('bdi', null, node.name), h('span', { class: 'cells' }, cells), describe(node, network));
+  return h('div', { key: node.name }, h('a', { href: link('node', node.name) }, h('bdi', null, node.name)), h('span', { class: 'cells' }, cells), describeVerdict(node, network));
 }
 
 /** @type {(node: NetworkNode, network: Summary) => Content} */
-function describe({ name, verdict, verdictTime, answers, isValidator, absence }, network) {
+export function describeVerdict({ name, verdict, verdictTime, answers, isValidator, absence }, network) {
   if (verdict.result === 'unknown') {
     const isSilent = verdict.reason === 'no_root' && !answers;
     const halt = hasCurrentNode(network.nodes) ? absence && 'it has stopped voting' : 'no node gets new blocks';
     const reason = (verdict.reason === 'absent' && halt) || REASONS[verdict.reason];
     return h('span', { class: 'soft' }, 'unknown · ', isSilent ? ['no answer', isValidator && ' or attestation'] : reason);
   }
-  const { result, height, evidence, compared_with } = verdict;
+  const { result, height, root, evidence, compared_with } = verdict;
   const text = `${result} at ${count(height)}`;
   const source = compared_with === 'alarm' ? 'alarm' : evidence.replace('api', 'API');
   const age = verdictTime ? duration(Math.max(network.nodeNow - verdictTime, 1000)) : counted(Math.max(network.height - height, 0), 'block');
@@ -74,6 +74,7 @@ function describe({ name, verdict, verdictTime, answers, isValidator, absence },
     'span',
     null,
     result === 'differs' ? h('a', { class: 'bad', href: link('difference', height, name) }, text) : text,
+    root && [' · ', h('code', { title: root }, short(root))],
     h('span', { class: 'soft' }, ` · its ${source}, ${age} old`),
   );
 }

@@ -4,8 +4,8 @@ import { isSent } from '../../clients/javascript/src/meaning.js';
 import { h } from '../lib/element.js';
 import { link, text } from '../lib/routes.js';
 import { account } from '../lib/sentences.js';
-import { count, counted, listed } from '../lib/text.js';
-import { accounts, block as blockLink, card, empty, facts, hash, heading, isCutOff, proof, time, transactions } from './parts.js';
+import { count, counted } from '../lib/text.js';
+import { block as blockLink, card, certifiers, empty, facts, hash, heading, isCutOff, proof, time, transactions } from './parts.js';
 
 /** More transactions are shown on demand. */
 const SHOWN = 100;
@@ -18,7 +18,8 @@ export const block = {
     return { ...found, round, signers: signatures.map(({ validator }) => validator) };
   },
 
-  show({ chain, names, network, local, redraw }, found) {
+  show(context, found) {
+    const { chain, names, network, local, redraw } = context;
     const { height, proposer, signers, round } = found;
     const isFirst = height <= network.earliest && isCutOff(network.earliest, chain);
     const all = found.transactions_detail ?? [];
@@ -34,7 +35,7 @@ export const block = {
         [
           account(proposer, names),
           ` proposed it with ${sent === 0 ? 'no transactions' : counted(sent, 'transaction')}. Its certificate has the votes of `,
-          listed(accounts(signers, names)),
+          certifiers(signers, context),
           '.',
         ],
         [time(found.time), ' · ', proof(found.verified, chain)],

@@ -6,9 +6,11 @@ import { account } from './account.js';
 import { block } from './block.js';
 import { blocks } from './blocks.js';
 import { changes, difference } from './changes.js';
+import { node } from './node.js';
 import { nodes } from './nodes.js';
 import { now } from './now.js';
 import { program } from './program.js';
+import { savedProof } from './proof.js';
 import { record } from './record.js';
 import { results } from './search.js';
 import { snapshot } from './snapshot.js';
@@ -50,6 +52,8 @@ export const views = {
   changes,
   difference,
   nodes,
+  node,
+  proof: savedProof,
   search: results,
   verification,
 };

@@ -54,12 +54,12 @@ function knownTable(nodes) {
 }
 
 /** @type {(peers: any[], names: Names, nameOf: NameOf) => Content} */
-function peerTable(peers, names, nameOf) {
+export function peerTable(peers, names, nameOf) {
   const rows = peers.map(({ public_key, validator, role, address, outbound, version }) => ({
     key: `${public_key} ${address}`,
     cells: [
       h('span', { title: names.forms.formatPublicKey(public_key) }, foreign(nameOf(public_key) ?? names.ofKey(validator ?? public_key))),
-      role,
+      role === 'stranger' ? 'follower' : role,
       h('code', null, address),
       outbound ? 'outbound' : 'inbound',
       version && foreign(version),

@@ -1,16 +1,14 @@
 // The nodes in detail: how they are, which of them this page cannot ask, their outages, and who may connect.
 
-import { colorOf } from '../drawings/drawing.js';
 import { activity, isFailing } from '../drawings/network-graph.js';
 import { h } from '../lib/element.js';
-import { link } from '../lib/routes.js';
 import { foreign } from '../lib/sentences.js';
 import { asSentence, count, counted } from '../lib/text.js';
 import { HOME } from '../network/access.js';
 import { agreement } from './agreement.js';
 import { members } from './members.js';
 import { outages } from './outages.js';
-import { card, columns, command, heading, withCommands } from './parts.js';
+import { card, columns, command, heading, nodeLink, withCommands } from './parts.js';
 import { tokenForm } from './token.js';
 
 /** @type {View} */
@@ -57,7 +55,7 @@ function describeTolerance({ tolerance, nodes }) {
  * Why the page cannot ask a node, and what helps.
  * @type {(node: NetworkNode) => Content}
  */
-function barrierOf({ name, url, barrier, refusal }) {
+export function barrierOf({ name, url, barrier, refusal }) {
   if (!url) return ["has no known address. To watch it, run this in the folder of the page's node: ", command(`tintype remote add ${name} URL`)];
   const why = {
     insecure: 'uses HTTP, which browsers forbid to a page over HTTPS. Add it with an https:// address.',
@@ -89,7 +87,7 @@ function votes({ condition, isVoting, absence }) {
 }
 
 /** @type {(problems: string[], node: NetworkNode) => Content} */
-function withRemedy(problems, { remedy }) {
+export function withRemedy(problems, { remedy }) {
   const condition = remedy?.condition ? `, only if ${remedy.condition}` : '';
   return withCommands([...problems, remedy ? `Remedy: ${remedy.action}${condition}` : ''].map(asSentence).join(' '));
 }
@@ -98,18 +96,18 @@ const TITLES = [
   { text: 'Node' },
   { text: 'Status' },
   { text: 'Votes' },
-  ...['Power', 'Block', 'Waiting', 'Peers', 'Version'].map((text) => ({ text, isNumber: true })),
+  ...['Power', 'Block', 'Pending', 'Peers', 'Version'].map((text) => ({ text, isNumber: true })),
 ];
 
 /** @type {(network: Summary) => Content} */
 function table(network) {
   const rows = network.nodes.map((node) => {
-    const { name, address, isValidator, power, height, waiting, peers, version, signer, problems } = node;
+    const { name, isValidator, power, height, waiting, peers, version, signer, problems } = node;
     const isKnown = height > 0;
     return {
       key: name,
       cells: [
-        [h('span', { class: `dot ${colorOf(node.number)}` }), address ? h('a', { href: link('account', address) }, foreign(name)) : foreign(name)],
+        nodeLink(node),
         [
           h('span', { class: isFailing(node) ? 'bad' : null }, activity(node, network)),
           signer && h('span', { class: ['active', 'spare'].includes(signer) ? 'soft' : 'bad' }, ` · signer: ${signer}`),

@@ -43,7 +43,7 @@ export const now = {
       card('graph', 'Network', composition(network), networkGraph(network), faultLegend(network), lastBlock(context)),
       card(
         'waiting',
-        'Waiting, then final',
+        'Pending, then final',
         legend(network),
         flow(network),
         isQuiet(network) && (network.tolerance?.spare_power ?? 0) >= 0 && invitation,
@@ -69,9 +69,9 @@ function title(network) {
 }
 
 /** @type {(network: Summary) => Content} */
-function figures({ last, now, speed, chain, nodes }) {
+function figures({ last, now, speed, chain, nodes, height }) {
   if (!last) return null;
-  const idle = now - last.arrived;
+  const idle = height > last.height ? 0 : now - last.arrived;
   const block = ['Block ', h('a', { href: link('block', last.height) }, count(last.height))];
   const round = Math.max(...nodes.map(({ round, since }) => (since === null && round) || 0));
   const parts =
@@ -109,13 +109,13 @@ function composition({ nodes }) {
 }
 
 /** @type {(network: Summary) => Content} */
-function faultLegend({ faults }) {
+function faultLegend({ faults, nodes }) {
   if (faults.length === 0) return null;
   const remedies = new Set(faults.map((fault) => (fault.kind === 'diverged' ? `tintype testnet restart ${fault.node}` : HEAL)));
   return h(
     'div',
     { class: 'faults' },
-    faults.map((fault) => h('p', { class: 'caption' }, linkSample(fault), describeFault(fault))),
+    faults.map((fault) => h('p', { class: 'caption' }, linkSample(fault), describeFault(fault, nodes))),
     h('p', { class: 'caption' }, `To end ${faults.length === 1 ? 'this fault' : 'these faults'}, run `, listed([...remedies].map(command))),
   );
 }
@@ -184,9 +184,9 @@ function fetching(name, what, note, sync, nodes) {
   const names = senders.map((sender) => [h('span', { class: `dot ${colorOf(sender?.number)}` }), sender?.name ?? 'another node']);
   const done = sync.chunks_done === sync.chunks_total ? '' : `${count(sync.chunks_done)} of `;
   const chunks = `${done}${counted(sync.chunks_total, 'chunk')}, each verified on arrival`;
-  const numbers = senders.map((sender) => sender?.number);
+  const classes = sync.sampled_chunks.map((sender) => (sender === null ? '' : colorOf(senders[sender]?.number)));
   const caption = h('p', { class: 'caption' }, chunks, names.length > 0 && ' · from ', listed(names));
-  return card('joining', `${name} ${what}`, note, chunkGrid(sync, name, numbers), caption);
+  return card('joining', `${name} ${what}`, note, chunkGrid(name, `${sync.chunks_done} of ${sync.chunks_total} chunks`, classes), caption);
 }
 
 /** @type {(sync: any) => string} */
@@ -221,7 +221,7 @@ function charts({ samples, network: { last, now, speed, nodes } }) {
     chart('block time', samples.blockTimes(), hasPaused || speed.blocks === 0 ? idle : 1000 / speed.blocks, milliseconds, 'color-1', period),
     known.length > 0 && chart('until final', known, latency, milliseconds, 'color-4', period),
     chart(
-      'waiting',
+      'pending',
       samples.points((sample) => sample.mempool),
       Math.max(...nodes.map(({ waiting }) => waiting), 0),
       count,

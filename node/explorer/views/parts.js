@@ -1,9 +1,10 @@
 // What several pages have in common.
 
+import { colorOf } from '../drawings/drawing.js';
 import { h } from '../lib/element.js';
 import { atHeight, link } from '../lib/routes.js';
-import { account, sentence } from '../lib/sentences.js';
-import { count, moment, short } from '../lib/text.js';
+import { account, foreign, sentence } from '../lib/sentences.js';
+import { count, listed, moment, short } from '../lib/text.js';
 
 /** The first lines of a page. @type {(title: Content, ...below: Content[]) => Content} */
 export const heading = (title, ...below) =>
@@ -125,7 +126,7 @@ export const transactions = (transactions, names, { hasTimes = false } = {}) =>
   );
 
 /** Where a transaction is that is in no block, by its status. @type {Record<string, string>} */
-const PLACES = { pending: 'waiting', failed: 'no block' };
+const PLACES = { pending: 'pending', failed: 'no block' };
 
 /** @type {(transaction: any, names: Names, hasTime: boolean) => Content} */
 function row(transaction, names, hasTime) {
@@ -144,6 +145,20 @@ function row(transaction, names, hasTime) {
     hasTime && timeCell(transaction.time),
     h('td', { class: 'number' }, height ? block(height) : (PLACES[status] ?? 'unknown')),
   );
+}
+
+/** A link to the page of a node, with its color. @type {(node: NetworkNode) => Content} */
+export const nodeLink = ({ name, number }) =>
+  h('a', { class: 'node-link', href: link('node', name) }, h('span', { class: `dot ${colorOf(number)}` }), foreign(name));
+
+/** Null if there are none. @type {(nodes: NetworkNode[]) => Content} */
+export const nodeLinks = (nodes) => (nodes.length > 0 ? listed(nodes.map(nodeLink)) : null);
+
+/** The validators whose votes a certificate has. One that has left has only its account. @type {(signers: string[], context: Context) => Content} */
+export function certifiers(signers, { network, names }) {
+  const nodes = network.nodes.filter(({ address }) => signers.includes(`${address}`));
+  const others = signers.filter((signer) => !nodes.some(({ address }) => address === signer));
+  return listed([...nodes.map(nodeLink), ...accounts(others, names)]);
 }
 
 /** Accounts in the order of their names. @type {(addresses: string[], names: Names, at?: number) => Content[]} */

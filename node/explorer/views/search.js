@@ -1,4 +1,4 @@
-// Finds pages by a height, a hash, an address, a public key, a name, a space or a key.
+// Finds pages by a height, a hash, a state root, an address, a public key, a name, a space, a key or a reference.
 
 import { hash as sha256, hasCryptography, Tag } from '../../clients/javascript/src/hash.js';
 import { plainHex } from '../../clients/javascript/src/hex.js';
@@ -7,8 +7,9 @@ import { h } from '../lib/element.js';
 import { link, text } from '../lib/routes.js';
 import { foreign } from '../lib/sentences.js';
 import { asSentence, count, short, shortened } from '../lib/text.js';
-import { card, empty, firstKept, heading, rows as table } from './parts.js';
+import { card, empty, firstKept, heading, proof, rows as table, withCommands } from './parts.js';
 import { hasProgram } from './program.js';
+import { findReference, findRoot, referenceForm, ROOT_BLOCKS } from './search-state.js';
 
 /** @typedef {{ what: string, name: string, href: string, isPartial?: boolean }} Result `isPartial` means that the name only contains the query */
 
@@ -40,8 +41,10 @@ function mistakeIn(query) {
 }
 
 /** @type {(query: string, context: any) => Promise<Result[]>} */
-export async function search(query, { chain, network }) {
+export async function search(query, context) {
+  const { chain, network, local = {} } = context;
   const { client, names } = chain;
+  await chain.readNames(true);
   /** What a node has found, or null. Without a true answer, the search fails. @type {(answer: Promise<any>) => Promise<any>} */
   const found = (answer) =>
     answer.catch((error) => {
@@ -71,6 +74,9 @@ export async function search(query, { chain, network }) {
   ]);
   const named = names.find(query).slice(0, NAMES);
   const exact = named.filter(({ name }) => name.toLowerCase() === query.toLowerCase());
+  const payer = slash > 0 && (tryTo(parseAddress, inside).hex ?? names.find(inside).find(({ name }) => name === inside)?.address);
+  const reference = payer ? await findReference(payer, recordKey, chain) : {};
+  local.absence = reference.absence;
   const kind = space && (await hasProgram(space)) ? 'program' : 'space';
   const results = [
     isHeight && { what: 'block', name: count(Number(digits)), href: link('block', Number(digits)) },
@@ -82,12 +88,14 @@ export async function search(query, { chain, network }) {
       .filter((one) => one.address !== account?.address && (isHash ? one.address : formatAddress(one.address)).startsWith(digest))
       .map(({ address }) => ({ what: 'account', name: names.of(address), href: link('account', address) })),
     ...exact.map(({ name, address }) => ({ what: 'account', name, href: link('account', address) })),
-    ...network.nodes.filter((node) => node.name === query || isKeyOf(node)).map(({ name }) => ({ what: 'node', name, href: link('nodes') })),
+    ...network.nodes.filter((node) => node.name === query || isKeyOf(node)).map(({ name }) => ({ what: 'node', name, href: link('node', name) })),
+    reference.result,
     space && { what: kind, name: query, href: link(kind, query) },
     ...[record, ...records].map(
       (one) => one && { what: 'record', name: `${one.space} / ${one.key}`, href: link('record', one.space, one.key) },
     ),
   ].filter(Boolean);
+  if (results.length === 0 && isHash) results.push(...(await findRoot(digest, context)));
   if (results.length > 0) return results;
   return named.map(({ name, address }) => ({ what: 'account', name, href: link('account', address), isPartial: true }));
 }
@@ -112,6 +120,8 @@ export const results = {
     );
     const query = text(context.route.names[0]);
     const mistake = found.length === 0 && mistakeIn(query);
+    const absence = found.length === 0 && context.local.absence;
+    if (absence) return heading('This reference is not recorded', withCommands(`${absence.message}.`), proof(absence.details.verified, context.chain));
     return [
       heading(
         found.length > 0 ? 'Found' : 'Nothing was found',
@@ -123,8 +133,9 @@ export const results = {
         : empty(
             'You can search for the height or hash of a block, the id of a transaction, an address, a public key, the name of an account, space or program, and a key: ',
             h('code', null, 'notes/hello'),
-            '.',
+            `. A state root is found if it is that of a snapshot or of the last ${ROOT_BLOCKS} blocks.`,
           ),
+      !mistake && !found.some(({ isPartial }) => !isPartial) && card('text', 'Is it a reference?', 'each account has its own', referenceForm({ reference: query })),
     ];
   },
 };

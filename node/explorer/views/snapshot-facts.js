@@ -1,11 +1,11 @@
-// When each snapshot was taken, and how many transactions waited then. A timeline needs all of them, so they are read bit by bit, newest
+// When each snapshot was taken, its root, and how many transactions waited then. A timeline needs all of them, so they are read bit by bit, newest
 // first.
 
 import { allWaiting } from '../lib/picture.js';
 
 /**
  * `time` is null if no node knows it any more, and `waiting` if no picture was taken. Both are missing until they are known.
- * @typedef {{ time?: number | null, waiting?: number | null }} SnapshotFacts
+ * @typedef {{ time?: number | null, root?: string, waiting?: number | null }} SnapshotFacts
  */
 
 /** The ids of waiting transactions can be many. After this many, older heights are read later. */
@@ -43,7 +43,10 @@ async function read(client, heights, facts, redraw) {
   const unknown = (/** @type {keyof SnapshotFacts} */ field) => heights.filter((height) => facts.get(height)[field] === undefined).reverse();
   const timeless = unknown('time');
   for (let start = 0; start < timeless.length; start += AT_ONCE) {
-    const readTime = async (height) => (facts.get(height).time = (await get(`/v1/light/${height}`))?.header.time ?? null);
+    const readTime = async (height) => {
+      const header = (await get(`/v1/light/${height}`))?.header;
+      Object.assign(facts.get(height), { time: header?.time ?? null, root: header?.state_root });
+    };
     await Promise.all(timeless.slice(start, start + AT_ONCE).map(readTime));
     redraw();
   }

@@ -1,4 +1,4 @@
-// The whole system at a snapshot height: what waited where, and what became of it.
+// A snapshot: its root and who agrees with it, its chunks, and the picture of what was pending.
 
 import { paidBy } from '../../clients/javascript/src/meaning.js';
 import { caption, drawPicture, legend } from '../drawings/picture.js';
@@ -12,58 +12,78 @@ import { firstSupply, moneyAt } from '../lib/supply.js';
 import { count, counted, listed, size } from '../lib/text.js';
 import { readSnapshots } from '../network/root-reader.js';
 import { snapshotFacts } from './snapshot-facts.js';
-import { accounts, block, card, command, empty, facts, heading, proof, time, transactions } from './parts.js';
+import { chunksCard, holdersCard, readChunks, readHolders } from './snapshot-holders.js';
+import { accounts, block, card, certifiers, command, facts, hash, heading, proof, time, transactions } from './parts.js';
 
-/** Waiting transactions that are shown with their contents. More are shown on demand. */
+/** Pending transactions that are shown with their contents. More are shown on demand. */
 const [SHOWN, MORE] = [30, 100];
 /** The space of the demos, which can be drawn. */
 const DEMO = 'demo';
+/** Until then, nodes still write the snapshot and report for its picture. */
+const SETTLED_BLOCKS = 10;
 const HELP = 'choose another height under “Snapshots”';
 
 /** @type {View} */
 export const snapshot = {
-  /** A picture grows for some blocks after its height. */
-  isLive: (data) => Boolean(data && !data.picture?.complete && data.heights.at(-1) === data.height),
+  isLive: (data) => Boolean(data?.isRecent),
 
-  async load({ route, chain, network, local }) {
+  async load(context) {
+    const { route, chain, network, local } = context;
     const { client } = chain;
     const height = Number(text(route.names[0]));
-    const [{ heights, kept: states }, picture, header] = await Promise.all([
+    const [{ heights }, picture, certified, holding] = await Promise.all([
       readSnapshots(client, network.earliest),
       readPicture(chain, height).catch(unless('not_found')),
-      chain.header(height),
+      chain.certified(height),
+      readHolders(context, height),
     ]);
     // Nodes keep the whole state of a height only for some time.
-    const kept = states.find((one) => one.height === height);
+    const kept = [...holding.values()].find((one) => one.kept?.root === certified.header.state_root)?.kept;
     if (!picture && !kept) throw { code: 'not_found', message: `there is no snapshot of block ${count(height)}`, help: HELP };
+    local.chunks ??= await readChunks(context, certified.header, holding).catch(() => null);
     const read = (picture?.waiting ?? []).slice(0, local.shown ?? SHOWN);
     const waited = await Promise.all(read.map((id) => client.transaction(id).catch(() => ({ id }))));
     const { spaces } = kept ? await client.get(`/v1/spaces?height=${height}`).catch(() => ({ spaces: [] })) : { spaces: [] };
     const city = spaces.some(({ name }) => name === DEMO) ? await client.records(DEMO, { height }).catch(() => null) : null;
     const money = kept ? await client.ask((node) => moneyAt(node, height, kept.entries)).catch(() => null) : null;
-    return { height, picture, heights, time: header.time, waited, city, kept, money };
+    const isRecent = network.height < height + SETTLED_BLOCKS || (heights.at(-1) === height && !picture?.complete);
+    return { height, picture, heights, certified, holding, waited, city, kept, money, isRecent };
   },
 
-  show(context, { height, picture, heights, time: taken, waited, city, kept, money }) {
-    const { chain, redraw } = context;
+  show(context, { height, picture, heights, certified, holding, waited, city, kept, money }) {
+    const { chain, redraw, local } = context;
+    const { header, signers, verified } = certified;
+    const hasPending = picture?.waiting.length > 0;
     return [
-      heading(
-        `The whole system at block ${count(height)}`,
-        picture ? summary(picture, context) : 'There is no picture of what was waiting then.',
-        [time(taken), picture && [' · ', proof(picture.verified, chain)]],
+      heading(`Snapshot of block ${count(height)}`, [time(header.time), ' · ', proof(verified, chain)]),
+      card(
+        'half root',
+        'The state',
+        null,
+        facts([
+          ['height', block(height)],
+          ['state root', hash(header.state_root)],
+          ['certified by', certifiers(signers, context)],
+          ['size', kept ? `${count(kept.entries)} entries, ${size(kept.bytes)}` : null],
+        ]),
       ),
-      card('timeline-card', 'Pictures', 'the higher, the more was waiting', timeline(heights, snapshotFacts(chain, heights, redraw), height)),
-      picture &&
-        card(
-          'two-thirds',
-          'What was waiting where',
-          legend(picture),
-          drawPicture(picture, context.network.nodes, context.names),
-          caption(picture),
-        ),
-      h('div', { class: 'column third' }, sums(money, chain, picture?.waiting ?? [], waited), details(height, kept, heights)),
+      holdersCard(context, header, holding),
+      local.chunks && chunksCard(height, local.chunks),
+      hasPending
+        ? card(
+            'picture-card',
+            'What was pending where',
+            [legend(picture), ' · ', proof(picture.verified, chain)],
+            h('p', null, summary(picture, context)),
+            drawPicture(picture, context.network.nodes, context.names),
+            caption(picture),
+          )
+        : h('p', { class: 'card' }, picture ? [summary(picture, context), ' ', proof(picture.verified, chain)] : 'There is no picture of what was pending then.'),
+      hasPending && list(picture, waited, context),
       city && isCity(city.records) && card('city', 'The lights of the city', conflicts(city.records, height), trafficMap(city.records, height)),
-      picture && list(picture, waited, context),
+      sums(money, chain, picture?.waiting ?? [], waited),
+      uses(height, kept && local.chunks?.node, context),
+      heights.length > 1 && card('timeline-card', 'All snapshots', 'the higher, the more was pending', timeline(heights, snapshotFacts(chain, heights, redraw), height)),
     ];
   },
 };
@@ -72,9 +92,9 @@ export const snapshot = {
 function summary({ waiting, complete, missing }, { names }) {
   const number = waiting.length;
   const unknown = !complete && [' There is no report of ', listed(missing.map((node) => names.of(node))), ', so there may be more.'];
-  if (number === 0) return ['No transaction was waiting for a block.', unknown];
+  if (number === 0) return ['No transaction was pending.', unknown];
   const copies = number > 1 && ' Each node keeps a copy of those that it knows.';
-  return [`${counted(number, 'transaction')} ${number === 1 ? 'was' : 'were'} waiting for a block.`, copies, unknown];
+  return [`${counted(number, 'transaction')} ${number === 1 ? 'was' : 'were'} pending.`, copies, unknown];
 }
 
 /** The transactions that waited, and what became of them. @type {(picture: import('../lib/picture.js').Picture, waited: any[], context: Context) => Content} */
@@ -91,38 +111,28 @@ function list(picture, waited, { names, local, reload }) {
   });
   return card(
     'list',
-    'What was waiting',
+    'What was pending',
     'with the block that it is in now',
-    all > 0 ? transactions(rows, names) : empty('All accepted transactions were in blocks already.'),
+    transactions(rows, names),
     waited.length < all && h('button', { onclick: more }, `Show more of ${count(all)}`),
   );
 }
 
-/** @type {(height: number, kept: any, heights: number[]) => Content} */
-function details(height, kept, heights) {
-  const before = heights[heights.indexOf(height) - 1];
+/** `holder` names a node that has the snapshot. @type {(height: number, holder: string | undefined, context: Context) => Content} */
+function uses(height, holder, { network }) {
+  if (!holder) {
+    const gone = 'No node that answers has this snapshot: old ones are deleted, and a busy node leaves some out. Its picture is kept.';
+    return card('text half', 'Use it', null, h('p', { class: 'soft' }, gone));
+  }
+  const node = network.nodes.find(({ name }) => name === holder);
+  const option = node?.isTestnet && node.index > 0 && /^[\w.-]+$/.test(holder) ? ` --node ${holder}` : '';
   return card(
-    'text',
-    'The state',
-    'as this node says',
-    facts([
-      ['block', block(height)],
-      ['entries', kept ? count(kept.entries) : null],
-      ['size', kept ? size(kept.bytes) : null],
-    ]),
-    kept
-      ? [
-          h(
-            'p',
-            null,
-            h('a', { href: atHeight(link('state'), height) }, 'Look into the state'),
-            before !== undefined && [' · ', h('a', { href: link('changes', before, height) }, `what changed since ${count(before)}`)],
-          ),
-          h('p', { class: 'soft' }, 'Export this snapshot, and restore a new chain from it:'),
-          h('p', null, command(`tintype snapshot export ${height} state.tintype`)),
-          h('p', null, command('tintype restore state.tintype --dir new')),
-        ]
-      : h('p', { class: 'soft' }, 'No node has this snapshot: old ones are deleted, and a busy node leaves some out. Its picture is kept.'),
+    'text half',
+    'Use it',
+    h('a', { href: atHeight(link('state'), height) }, 'Look into the state →'),
+    h('p', { class: 'soft' }, 'Export this snapshot, and restore a new chain from it:'),
+    h('p', null, command(`tintype snapshot export ${height} state.tintype${option}`)),
+    h('p', null, command('tintype restore state.tintype --dir new')),
   );
 }
 
@@ -139,7 +149,7 @@ function sums(money, { genesis, names }, waiting, waited) {
   const moved = transfers.reduce((sum, operation) => sum + paidBy(operation), 0n);
   if (total === null && !isKnown) return null;
   return card(
-    'text',
+    'text half',
     'It adds up',
     'as a node says',
     facts([
@@ -150,7 +160,7 @@ function sums(money, { genesis, names }, waiting, waited) {
         'as in the first block',
         total !== null && first !== null ? h('span', { class: isSame ? 'good' : 'bad' }, names.amount(total), isSame ? ' ✓' : `, not ${names.amount(first)}`) : null,
       ],
-      ['sent later by what was waiting', isKnown ? names.amount(moved) : null],
+      ['sent later by what was pending', isKnown ? names.amount(moved) : null],
       ['failed later', isKnown ? counted(waited.filter(({ code }) => code).length, 'transaction') : null],
     ]),
   );

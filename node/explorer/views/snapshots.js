@@ -3,7 +3,7 @@
 import { timeline } from '../drawings/timeline.js';
 import { h } from '../lib/element.js';
 import { link } from '../lib/routes.js';
-import { count, counted, size } from '../lib/text.js';
+import { count, counted, short, size } from '../lib/text.js';
 import { readSnapshots } from '../network/root-reader.js';
 import { snapshotFacts } from './snapshot-facts.js';
 import { card, columns, command, heading, time } from './parts.js';
@@ -35,8 +35,8 @@ export const snapshots = {
       redraw();
     };
     return [
-      heading('Snapshots', `${counted(heights.length, 'snapshot height')}. Open one to see its picture of what was waiting.`),
-      card('list', 'What was waiting', 'choose a picture', timeline(heights, facts, heights[heights.length - 1])),
+      heading('Snapshots', `${counted(heights.length, 'snapshot height')}. Open one to see its root, who holds it, and what was pending.`),
+      card('list', 'Pending at each snapshot', 'choose one', timeline(heights, facts, heights[heights.length - 1])),
       h(
         'div',
         { class: 'column two-thirds' },
@@ -65,7 +65,8 @@ export const snapshots = {
 const TITLES = [
   { text: 'Block' },
   { text: 'Time' },
-  ...['Waiting', 'Entries', 'Size', 'New data', 'What changed'].map((text) => ({ text, isNumber: true })),
+  { text: 'State root' },
+  ...['Pending', 'Entries', 'Size', 'New data', 'What changed'].map((text) => ({ text, isNumber: true })),
 ];
 
 /** @type {(heights: number[], kept: any[], facts: Map<number, import('./snapshot-facts.js').SnapshotFacts>) => Content} */
@@ -73,12 +74,13 @@ function table(heights, kept, facts) {
   const find = (height) => kept.find((one) => one.height === height);
   const rows = heights.map((height, index) => {
     const [snapshot, before] = [find(height), heights[index + 1]];
-    const { time: taken, waiting = null } = facts.get(height) ?? {};
+    const { time: taken, root = snapshot?.root, waiting = null } = facts.get(height) ?? {};
     return {
       key: height,
       cells: [
         h('a', { href: link('snapshot', height) }, count(height)),
         taken && time(taken),
+        root && h('code', { title: root }, short(root)),
         waiting !== null && count(waiting),
         snapshot && count(snapshot.entries),
         snapshot && size(snapshot.bytes),

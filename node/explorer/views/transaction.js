@@ -6,8 +6,10 @@ import { h } from '../lib/element.js';
 import { text } from '../lib/routes.js';
 import { account, describe, foreign, reason, sentence } from '../lib/sentences.js';
 import { count, shortened } from '../lib/text.js';
+import { askNode, survey } from '../network/survey.js';
 import { movementsOfTransaction } from './movements.js';
-import { block, card, facts, hash, heading, proof, time } from './parts.js';
+import { block, card, certifiers, facts, hash, heading, nodeLinks, proof, time } from './parts.js';
+import { saveProofButton } from './proof.js';
 
 const JSON_LENGTH_MAX = 2000;
 
@@ -23,28 +25,58 @@ const receiptFacts = ({ error, calls, events, fuel, fee }, names) => [
   ['fee', fee > 0 ? names.amount(fee) : null],
 ];
 
+/** @type {(holders: Map<string, boolean>, context: Context) => Content} */
+function holdersCard(holders, { network }) {
+  const saying = (/** @type {boolean | undefined} */ answer) => nodeLinks(network.nodes.filter(({ name }) => holders.get(name) === answer));
+  return card(
+    'half holders',
+    'Nodes',
+    'as they say',
+    facts([
+      ['hold it', saying(true) ?? 'none that answers'],
+      ['do not hold it', saying(false)],
+      ['do not answer', saying(undefined)],
+    ]),
+  );
+}
+
+/** @type {(found: any, context: Context) => Content} */
+function certificateCard({ id, height, certified }, context) {
+  const rows = facts([
+    ['block', block(height)],
+    ['certified by', certified ? certifiers(certified.signers, context) : 'unknown: no node has sent a valid certificate'],
+    ['state root', certified && hash(certified.header.state_root)],
+  ]);
+  return card('half', 'Certificate', certified && proof(certified.verified, context.chain), rows, saveProofButton(id, context));
+}
+
 /** @type {View} */
 export const transaction = {
   /** It may be in the next block. */
   isLive: (found) => ['pending', 'unknown'].includes(found?.status),
 
-  async load({ route, chain }) {
+  async load(context) {
+    const { route, chain } = context;
     /** @type {any} */
     const found = await chain.client.transaction(text(route.names[0]));
-    if (found.height && usesPrograms(found.operations ?? [])) found.receipt = await chain.client.receipt(found.id);
-    if (found.time || !found.height) return found;
-    const header = await chain.header(found.height).catch(() => null);
-    return { ...found, time: header?.time };
+    if (!found.height) {
+      const isPendingAt = async (/** @type {NetworkNode} */ node) => (await askNode(node, `/v1/transactions/${found.id}`))?.status === 'pending';
+      return { ...found, holders: ['pending', 'unknown'].includes(found.status) && (await survey(context, isPendingAt)) };
+    }
+    if (usesPrograms(found.operations ?? [])) found.receipt = await chain.client.receipt(found.id);
+    const certified = await chain.certified(found.height).catch(() => null);
+    return { ...found, certified, time: found.time ?? certified?.header.time };
   },
 
-  show({ chain, names }, found) {
+  show(context, found) {
+    const { chain, names } = context;
     const { status, code, message, height, operations, sender, receipt } = found;
     const isOpen = ['pending', 'unknown'].includes(status);
     const until = found.last_valid ? `. It may still be committed until height ${count(found.last_valid)}` : '';
     const fate = {
       committed: ['Final in block ', height && block(height)],
       failed: height ? ['Without effect in block ', block(height)] : 'In no block',
-      pending: `Waiting for a block${until}`,
+      pending: `Pending${until}`,
       unknown: 'Its outcome is unknown',
     }[/** @type {string} */ (status)];
     return [
@@ -71,6 +103,8 @@ export const transaction = {
           ),
         ),
       receipt && card('half', 'Receipt', proof(receipt.verified, chain), facts(receiptFacts(receipt, names))),
+      found.holders && holdersCard(found.holders, context),
+      height && certificateCard(found, context),
       height && movementsOfTransaction(found.movements, names),
       card(
         'half',
