@@ -24,8 +24,11 @@ const SLOW_MS = 300;
 /** The last views whose `local` is kept. */
 const LOCALS_MAX = 20;
 
-/** The most transactions that wait at one node. @type {(summary: Summary) => number} */
-const waitingIn = ({ nodes }) => Math.max(...nodes.map(({ waiting }) => waiting), 0);
+/** What can change while the chain stands still. @type {(summary: Summary) => string} */
+const newsOf = ({ height, nodes }) => `${height}: ${nodes.map((node) => `${node.height} ${node.waiting}`)}`;
+
+/** @type {(summary: Summary) => string} */
+const answeringIn = ({ nodes }) => `${nodes.filter(({ answers }) => answers).map(({ name }) => name)}`;
 
 /** @typedef {{ data?: any, error?: any }} Loaded what a view has loaded, or why it could not */
 
@@ -59,7 +62,7 @@ export class Page {
   #next = null;
   /** @type {Loaded} */
   #loaded = {};
-  #loadedAt = { height: 0, waiting: 0, time: 0 };
+  #loadedAt = { news: '', answering: '', time: 0 };
   #drawnAt = 0;
 
   /** @type {(main: HTMLElement, named: string | undefined) => void} */
@@ -122,11 +125,15 @@ export class Page {
     if (isUnlocked) this.#reload();
     // A page that loads its content shows little of the news, and drawing a long list again and again would keep the browser busy.
     if (!this.#loaded.data || Date.now() > this.#drawnAt + REDRAW_MS) this.#draw();
-    // While the chain stands still, more can be waiting.
-    const hasNews = summary.height > this.#loadedAt.height || waitingIn(summary) !== this.#loadedAt.waiting;
-    const isOld = hasNews && Date.now() > this.#loadedAt.time + RELOAD_MS;
-    const { page, at } = this.context.route;
-    if (isOld && at === undefined && this.#views[page]?.isLive?.(this.#loaded.data)) this.#reload();
+    if (this.#isOld(summary)) this.#reload();
+  }
+
+  /** @type {(summary: Summary) => boolean} */
+  #isOld(summary) {
+    const { route, local } = this.context;
+    if (Date.now() < this.#loadedAt.time + RELOAD_MS) return false;
+    if (local.survey && answeringIn(summary) !== this.#loadedAt.answering) return true;
+    return newsOf(summary) !== this.#loadedAt.news && route.at === undefined && Boolean(this.#views[route.page]?.isLive?.(this.#loaded.data));
   }
 
   /** Drops all that was loaded before the chain went back. @param {Summary['reset']} reset */
@@ -169,7 +176,7 @@ export class Page {
   async #load(context) {
     const view = this.#views[context.route.page];
     if (!view?.load || !this.#chain || this.#isChainOld || !this.#network) return {};
-    this.#loadedAt = { height: this.#network.height, waiting: waitingIn(this.#network), time: Infinity };
+    this.#loadedAt = { news: newsOf(this.#network), answering: answeringIn(this.#network), time: Infinity };
     const result = view.load(this.#complete(context)).then(
       (data) => ({ data }),
       (error) => ({ error }),

@@ -19,10 +19,10 @@ export const askNode = ({ url }, path) =>
  * @type {<T>(context: Context, ask: (node: NetworkNode) => Promise<T>) => Promise<Map<string, T>>}
  */
 export async function survey({ network, local }, ask) {
-  if (Date.now() < local.survey?.until) return local.survey.answers;
-  const answers = new Map();
   const asked = network.nodes.filter((node) => node.answers);
+  if (Date.now() < local.survey?.until && asked.length === local.survey.count) return local.survey.answers;
+  const answers = new Map();
   await Promise.allSettled(asked.map(async (node) => answers.set(node.name, await ask(node))));
-  local.survey = { answers, until: Date.now() + REQUEST_MS * asked.length };
+  local.survey = { answers, count: asked.length, until: Date.now() + REQUEST_MS * asked.length };
   return answers;
 }

@@ -86,7 +86,7 @@ test('the search finds the root of a block, a reference of an account, and a new
   await search(page, state_root.slice(0, 12));
   await row(page, 'state root').filter({ hasText: state_root }).waitFor();
   await search(page, 'INV-8');
-  await page.getByRole('searchbox', { name: /account that paid/ }).fill('alice');
+  await page.getByRole('textbox', { name: /account that paid/ }).fill('alice');
   await page.keyboard.press('Enter');
   await row(page, 'id').filter({ hasText: id }).waitFor();
   await search(page, 'bob/INV-8');

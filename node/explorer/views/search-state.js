@@ -48,5 +48,5 @@ export function referenceForm({ account, reference }) {
     const typed = event.target.elements[0].value.trim();
     if (typed) location.hash = link('search', `${account ?? typed}/${reference ?? typed}`);
   };
-  return h('form', { class: 'token', onsubmit }, h('input', { type: 'search', placeholder: label, 'aria-label': label, autocapitalize: 'none' }));
+  return h('form', { class: 'token', onsubmit }, h('input', { type: 'text', placeholder: label, 'aria-label': label, autocapitalize: 'none' }));
 }
