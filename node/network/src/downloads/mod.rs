@@ -29,8 +29,8 @@ const BACKLOG_WAIT_AFTER_QUORUM: Duration = Duration::from_millis(900);
 const DOWNLOAD_PAUSE_MAX: Duration = Duration::from_secs(3);
 /// A download that takes longer no longer explains why this node is behind.
 const USUAL_DOWNLOAD_MAX: Duration = Duration::from_secs(60);
-/// A peer may withhold blocks from this request on. An honest one may lose the first.
-const WITHHOLDS_FROM: u32 = 2;
+/// A peer may withhold blocks from this request on. An honest one may lose the first two.
+const WITHHOLDS_FROM: u32 = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FetchKey {

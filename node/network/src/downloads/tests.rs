@@ -79,10 +79,10 @@ fn only_the_requested_blocks_reach_the_replica() {
 }
 
 #[test]
-fn a_peer_withholds_blocks_from_the_second_request_on_while_nothing_arrives() {
+fn a_peer_withholds_blocks_from_the_third_request_on_while_nothing_arrives() {
     let (mut downloads, mut peers) = downloads();
     let now = Duration::from_secs(30);
-    for request in 1..=2 {
+    for request in 1..=3 {
         assert_eq!(downloads.peers_withholding_blocks(&peers, now), []);
         downloads.receive(
             &mut peers,
@@ -95,7 +95,7 @@ fn a_peer_withholds_blocks_from_the_second_request_on_while_nothing_arrives() {
     }
     downloads
         .fetcher
-        .record_progress(&peers, RequestId(2), 1, now);
+        .record_progress(&peers, RequestId(3), 1, now);
     assert_eq!(downloads.peers_withholding_blocks(&peers, now), []);
     assert_eq!(
         downloads.peers_withholding_blocks(&peers, now + DOWNLOAD_PAUSE_MAX),
