@@ -75,6 +75,8 @@ class Mesh(Testnet):
         self.assertEqual(self.validators(), ["node0", "node1", "node2", "node3"])
         [key] = removed["kept_keys"]
         program(f"tx transfer {os.path.basename(key)} alice 7")
+        program("testnet partition node2")
+        self.follow(program("testnet remove node1", 3)["error"]["help"], "heal")
         program("testnet stop node3")
         self.addCleanup(program, "testnet start node3")
         self.assert_fails("testnet remove node1", 3, "no_quorum")
@@ -194,3 +196,33 @@ class PrivateWithSentries(Testnet):
         program("testnet remove node0")
         self.assert_fails("testnet remove node1", 3, "no_quorum")
         program("verify roots --strict")
+
+
+class Replacing(Testnet):
+    def test_nothing_is_lost_with_a_node_and_its_successor_inherits_nothing(self):
+        program = self.program
+        program.start_testnet("--validators 1 --sentries")
+        paid = program("tx transfer alice bob 5")
+        program("testnet save before")
+        program("testnet add second --validator")
+        self.assertIn("saved/before", program("testnet remove node0", 3)["error"]["message"])
+        shutil.rmtree(program.folder / "testnet/saved/before")
+        program("testnet remove node0 --force")
+        program("testnet add node0 --validator")
+        nodes = program("testnet status")["nodes"]
+        self.assertEqual([node["peers"] for node in nodes[:2]], [1, 1])
+        self.assertEqual(program(f"query tx {paid['id']} --node second-sentry")["status"], "committed")
+
+
+class OldBlocks(Testnet):
+    def test_the_last_copy_of_old_blocks_stays(self):
+        program = self.program
+        program.start_testnet("--validators 1")
+        paid = program("tx transfer alice bob 5")
+        program("testnet add late --validator --sync snapshot")
+        advice = program("testnet remove node0", 3)["error"]["help"]
+        self.follow(advice, "add")
+        eventually("the blocks are copied", lambda: program.run("testnet remove node0")[0] == 0)
+        program("testnet add node0 --sync snapshot")
+        self.assertEqual(program("testnet status")["nodes"][0]["name"], "late")
+        self.assertEqual(program(f"query tx {paid['id']}")["status"], "committed")

@@ -7,6 +7,7 @@
 //!   accounts.json  the accounts of these keys, see [`accounts`]
 //!   faults.json    the partition and the slow links, while there are any
 //!   sentries.json  each validator's sentry, if it has one, see [`layout`]
+//!   removed.json   the names and ports of the nodes that were removed
 //!   launcher.lock  held by the launcher while it runs in the foreground
 //!   node0/ ...     one folder per node, recognised by its tintype.toml or by its key (a lost node may have only that left)
 //!   saved/NAME/    saved copies, see [`saved`]
@@ -40,12 +41,14 @@ use node::config::{
 use recovery::restore_report::REPORT_FILE;
 use serde::Deserialize;
 use std::{
+    collections::BTreeMap,
     fs, io,
     path::{Path, PathBuf},
 };
 
 /// The testnet's folder if neither `--dir` nor `TINTYPE_DIR` is given.
 pub const DEFAULT_DIR: &str = "./testnet";
+const REMOVED_FILE: &str = "removed.json";
 const STAGING: &str = ".new";
 /// Where a migration keeps the original files.
 pub const ORIGINALS: &str = "protocol-2";
@@ -53,7 +56,9 @@ pub const ORIGINALS: &str = "protocol-2";
 const SENDING: &str = "sending";
 const OWN_FOLDERS: [&str; 5] = ["keys", SENDING, STAGING, ORIGINALS, saved::SAVED];
 /// A file that ends in `.new` is left by a crash while it is written.
-const OWN_FILES: [&str; 11] = [
+const OWN_FILES: [&str; 13] = [
+    REMOVED_FILE,
+    "removed.json.new",
     ACCOUNTS_FILE,
     "accounts.json.new",
     layout::SENTRIES_FILE,
@@ -173,9 +178,17 @@ impl Testnet {
                 members.push(Member { name, dir });
             }
         }
-        let first = self.first_validators().unwrap_or_default();
+        let mut first = self.first_validators().unwrap_or_default();
+        let removed = self.removed_nodes();
+        first.retain(|name| !removed.contains_key(name));
         members.sort_by_key(|m| sort_key(&m.name, &first));
         Ok(members)
+    }
+
+    /// The names of the removed nodes, with their peer ports. Running nodes still dial these.
+    fn removed_nodes(&self) -> BTreeMap<String, Vec<u16>> {
+        let text = fs::read(self.dir.join(REMOVED_FILE)).unwrap_or_default();
+        serde_json::from_slice(&text).unwrap_or_default()
     }
 
     /// The names in the genesis, which may be of any version, or missing.

@@ -46,9 +46,9 @@ pub(super) fn configured_members(testnet: &Testnet) -> Result<Vec<Member>> {
     Ok(members)
 }
 
-/// All ports in the configurations of the testnet's nodes.
+/// All ports in the configurations of the testnet's nodes, and the peer ports of removed ones.
 pub fn reserved_ports(testnet: &Testnet) -> Result<BTreeSet<u16>> {
-    let mut ports = BTreeSet::new();
+    let mut ports = BTreeSet::from_iter(testnet.removed_nodes().into_values().flatten());
     for member in configured_members(testnet)? {
         if let Some(pair) = configured_ports(&member.dir.config()?) {
             ports.extend([pair.p2p, pair.http]);

@@ -303,6 +303,17 @@ pub fn list(testnet: &Testnet) -> Result<Vec<SavedTestnet>> {
     Ok(all)
 }
 
+/// The folders of the present chain's copies that have data of this node.
+pub(crate) fn folders_with(testnet: &Testnet, node: &str) -> Result<Vec<PathBuf>> {
+    let chain_id = testnet.genesis()?.chain_id();
+    let copies = list(testnet)?.into_iter();
+    Ok(copies
+        .filter(|saved| saved.chain_id == chain_id)
+        .map(|saved| testnet.dir().join(SAVED).join(saved.name))
+        .filter(|folder| folder.join(node).is_dir())
+        .collect())
+}
+
 /// What is known about the copy in a folder. `None` if it is damaged.
 fn read(folder: &Path) -> Option<SavedTestnet> {
     serde_json::from_slice(&fs::read(folder.join("saved.json")).ok()?).ok()

@@ -56,12 +56,16 @@ test('a payment names its certifiers, and the page verifies the proof that it ha
   const text = await readFile(await download.path(), 'utf8');
   assert.equal((await testnet.run('verify', 'answer', await download.path())).proven.id, id);
 
-  const drop = (content) =>
-    page.evaluate((content) => {
+  const drop = (...contents) =>
+    page.evaluate((contents) => {
       const dataTransfer = new DataTransfer();
-      dataTransfer.items.add(new File([content], 'dropped.json'));
+      for (const content of contents) dataTransfer.items.add(new File([content], 'dropped.json'));
       document.body.dispatchEvent(new DragEvent('drop', { dataTransfer, bubbles: true, cancelable: true }));
-    }, content);
+    }, contents);
+  await drop('{"chain_name": 1}');
+  await shows(page, 'This file cannot be read', 'h1');
+  await drop(text.replace('"amount":5', '"amount":500'), text);
+  await shows(page, 'Nothing was verified', 'h1');
   await drop(text);
   await shows(page, /This proof is valid.*alice sent 5 to bob/s);
   await shows(page, new RegExp(`Trusted genesis.*${testnet.chain}.*this node`, 's'));

@@ -16,7 +16,7 @@ const FILE_BYTES_MAX = 64 << 20;
 const PROVEN_LENGTH_MAX = 20_000;
 const NO_CRYPTOGRAPHY = 'This browser has no Web Crypto on this page, which needs HTTPS or localhost.';
 /** @type {Record<string, string>} */
-const FAILURES = { verification_failed: 'This proof is false', unverified: 'This proof cannot be verified' };
+const FAILURES = { verification_failed: 'This proof is false', unverified: 'This proof cannot be verified', too_many: 'Nothing was verified' };
 
 /** @type {(id: string, context: Context) => Content} */
 export function saveProofButton(id, { chain, local, redraw }) {
@@ -39,6 +39,17 @@ export function saveProofButton(id, { chain, local, redraw }) {
   ];
 }
 
+/** @type {(file: File) => Promise<{ name: string, content: string, isGenesis: boolean }>} */
+async function readFile(file) {
+  if (file.size > FILE_BYTES_MAX) throw { message: `${file.name} is larger than any saved proof` };
+  const content = await file.text();
+  try {
+    return { name: file.name, content, isGenesis: 'chain_name' in JSON.parse(content) };
+  } catch {
+    throw { message: `${file.name} is neither a saved proof nor a genesis` };
+  }
+}
+
 /**
  * Keeps the files in `local`, and verifies the proof with the genesis among them, or else the node's.
  * @type {(files: File[], context: Context) => Promise<void>}
@@ -47,11 +58,13 @@ async function verify(files, { chain, local, redraw }) {
   const turn = (local.turn = {});
   let outcome;
   try {
-    for (const file of files) {
-      if (file.size > FILE_BYTES_MAX) throw { message: `${file.name} is larger than any saved proof` };
-      const content = await file.text();
-      local[/^\s*\{[^{]*"chain_name"/.test(content) ? 'genesis' : 'proof'] = { name: file.name, content };
-    }
+    const read = await Promise.all(files.map(readFile));
+    const [geneses, proofs] = [read.filter(({ isGenesis }) => isGenesis), read.filter(({ isGenesis }) => !isGenesis)];
+    if (geneses.length > 1 || proofs.length > 1) throw { code: 'too_many', message: 'Give one proof at a time, and at most one genesis' };
+    // One that is invalid is not kept.
+    if (geneses[0]) await trustGenesis(genesisIn(geneses[0].content));
+    local.genesis = geneses[0] ?? local.genesis;
+    local.proof = proofs[0] ?? local.proof;
     const genesis = local.genesis?.content ?? stringifyExactly(chain.genesis);
     outcome = { chain: (await trustGenesis(genesisIn(genesis))).header.chain };
     if (local.proof) outcome.answer = await verifyAnswer(local.proof.content, genesis);

@@ -111,7 +111,7 @@ fn check_health(status: &NetworkStatus) -> Result {
     check_answers(status)?;
     check_roots(status)?;
     let trouble = |node: &NodeStatus| {
-        let reported = node.alarm.iter().chain(&node.problems).next();
+        let reported = node.alarm.iter().chain(node.own_problems()).next();
         let reported = reported.map(|_| "reports a problem".to_owned());
         let stands_still = node.stands_still_seconds;
         let stands_still = stands_still.map(|seconds| format!("has had no block for {seconds} s"));
@@ -119,7 +119,10 @@ fn check_health(status: &NetworkStatus) -> Result {
         let trouble = why_not_ready(node).or(stands_still).or(reported);
         trouble.or_else(|| is_silent.then(|| "does not vote".to_owned()))
     };
-    match troubles(status, trouble) {
+    let only_reports = |node: &NodeStatus| {
+        (!node.problems.is_empty()).then(|| "has noticed a fault of the network".to_owned())
+    };
+    match troubles(status, trouble).or_else(|| troubles(status, only_reports)) {
         None => Ok(()),
         Some(message) => Err(Failure::failed("unhealthy", message)
             .help("follow the first remedy that applies, then check the status again")),

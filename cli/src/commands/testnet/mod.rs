@@ -48,7 +48,7 @@ pub enum TestnetCommand {
     /// Add a node and wait until it is synced
     Add(add::AddArgs),
     /// Stop a node and delete its folder. A validator leaves the set first, unless the chain would stall
-    Remove(node_control::NameArgs),
+    Remove(remove::RemoveArgs),
     /// Transfer an amount from the faucet to an account
     Fund(fund::FundArgs),
     /// Kill a node, like `kill -9`

@@ -2,7 +2,7 @@
 //!
 //! Nothing is deleted before the chain has done its part, so a command that fails can be repeated.
 
-use super::{add::approve, node_control::NameArgs};
+use super::add::approve;
 use crate::{
     failure::{Exit, Failure, Result},
     governance::{
@@ -13,17 +13,31 @@ use crate::{
     nodes::{best_client, context::Context, running_client, sender::Options},
     sending::review::{Consent, Review},
     setup::settle::settle,
-    testnet::{Member, Testnet, layout::Layout, network_config, process, removal},
+    testnet::{Member, Testnet, layout::Layout, network_config, process, removal, saved},
 };
+use clap::Args;
 use client::{Client, api, paths};
 use ledger::{
-    keys::PublicKey, members::NetworkChange, units::Power, validator_change::ValidatorChange,
+    keys::PublicKey,
+    members::NetworkChange,
+    store::LogReader,
+    units::{Height, Power},
+    validator_change::ValidatorChange,
 };
 use serde_json::json;
 use std::{fs, path::PathBuf, time::Duration};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(60);
+
+#[derive(Clone, Debug, Args)]
+pub struct RemoveArgs {
+    /// Name of the node, for example node2
+    pub name: String,
+    /// Remove it even if a saved copy needs its key, or if no other node has its oldest blocks
+    #[arg(long)]
+    pub force: bool,
+}
 
 /// A node to remove. Its folder may be gone already.
 struct Leaving {
@@ -34,7 +48,8 @@ struct Leaving {
 
 /// # Errors
 /// `no_quorum` if the chain would stall, or is stalled and must approve the removal.
-pub(super) fn run(context: &Context, args: &NameArgs) -> Result {
+/// `still_needed` if something would be lost with the node.
+pub(super) fn run(context: &Context, args: &RemoveArgs) -> Result {
     let (testnet, name) = (context.testnet()?, &args.name);
     let layout = Layout::of(&testnet)?;
     if let Some(validator) = layout.guarded_by(name) {
@@ -56,6 +71,10 @@ pub(super) fn run(context: &Context, args: &NameArgs) -> Result {
             .sentry_of(name)
             .and_then(|sentry| find(&testnet, &state, sentry).ok()),
     );
+    if !args.force {
+        refuse_loss_of_key(&testnet, &state, &leaving[0])?;
+        refuse_loss_of_blocks(&testnet, &names)?;
+    }
 
     let mut was_validator = false;
     for node in &leaving {
@@ -130,6 +149,54 @@ fn find(testnet: &Testnet, state: &ChangeState, name: &str) -> Result<Leaving> {
     })
 }
 
+/// A saved copy has no keys, and goes on with the validators of its time.
+fn refuse_loss_of_key(testnet: &Testnet, state: &ChangeState, node: &Leaving) -> Result {
+    let first = testnet.genesis()?.validators;
+    let has_voted = state.sets.current.get(&node.key.address()).is_some()
+        || first.iter().any(|one| one.public_key == node.key);
+    let copies = saved::folders_with(testnet, &node.name)?;
+    if copies.is_empty() || !has_voted || node.member.is_none() {
+        return Ok(());
+    }
+    let copies = Vec::from_iter(copies.iter().map(|folder| folder.display().to_string()));
+    let message = format!(
+        "the key of {} is needed to load {}",
+        node.name,
+        copies.join(", ")
+    );
+    Err(Failure::new(Exit::Refused, "still_needed", message)
+        .help("delete the saved copies first, or add --force"))
+}
+
+/// A node with a retention limit would drop its blocks anyway.
+fn refuse_loss_of_blocks(testnet: &Testnet, names: &[String]) -> Result {
+    let (mut leaving, staying): (Vec<_>, Vec<_>) = (testnet.members()?)
+        .into_iter()
+        .partition(|member| names.contains(&member.name));
+    leaving.retain(|member| (member.dir.config()).is_ok_and(|config| config.ledger.keeps_all()));
+    let first_block = |members: &[Member]| members.iter().filter_map(first_block).min();
+    let (Some(lost), Some(kept)) = (first_block(&leaving), first_block(&staying)) else {
+        return Ok(());
+    };
+    if lost >= kept {
+        return Ok(());
+    }
+    let message = format!(
+        "no other node has the blocks of {} from {lost} to {}",
+        names[0],
+        kept.0 - 1
+    );
+    Err(Failure::new(Exit::Refused, "still_needed", message)
+        .help("copy them first with `tintype testnet add --backfill`, or add --force"))
+}
+
+fn first_block(member: &Member) -> Option<Height> {
+    match running_client(member).and_then(|client| client.status(ANSWER_TIMEOUT).ok()) {
+        Some(status) => status.earliest_block,
+        None => LogReader::open(&member.dir.ledger()).ok()?.0.first(),
+    }
+}
+
 /// Returns whether the node was a validator. Its votes are not needed afterwards.
 fn leave_validators(context: &Context, client: &Client, node: &Leaving) -> Result<bool> {
     let state = ChangeState::of(context, client, None)?;
@@ -161,6 +228,7 @@ fn refuse_stall(
         return Err(Failure::new(Exit::Refused, "no_quorum", message)
             .help("add another one first, with `tintype testnet add --validator`"));
     }
+    require_blocks(context, client, name)?;
     let names = Names::of(&context.dir);
     let review = Review {
         context,
@@ -170,17 +238,23 @@ fn refuse_stall(
     };
     review
         .run(&[change.operation()])
+        .map(drop)
         .map_err(|failure| match &*failure.code {
             "no_quorum" => {
-                failure.help("start them with `tintype testnet start NAME`, or remove them first")
+                failure.help("follow the remedies of `tintype status`, or remove them first")
             }
             _ => failure,
-        })?;
-    require_blocks(client, name)
+        })
 }
 
 /// An approval that waits in a stalled chain would take effect at any later time.
-fn require_blocks(client: &Client, name: &str) -> Result {
+fn require_blocks(context: &Context, client: &Client, name: &str) -> Result {
+    // The nodes need seconds to notice one.
+    if let Some(partition) = context.testnet()?.partition() {
+        let message = format!("the chain could stall if {name} left during the {partition}");
+        return Err(Failure::new(Exit::Refused, "no_quorum", message)
+            .help("run `tintype testnet heal` first"));
+    }
     if client
         .status(ANSWER_TIMEOUT)?
         .stands_still_seconds
@@ -197,7 +271,7 @@ fn leave_members(context: &Context, client: &Client, node: &Leaving) -> Result {
     if !state.members.keys.contains(&node.key) {
         return Ok(());
     }
-    require_blocks(client, &node.name)?;
+    require_blocks(context, client, &node.name)?;
     let change = Change::Network(NetworkChange::RemoveMember(node.key));
     approve(context, client, &state, &change).map(drop)
 }

@@ -54,16 +54,30 @@ pub fn partition_effect(nodes: &[NodeStatus]) -> Option<String> {
             "no group has a quorum, so the chain is stalled at height {height}"
         ));
     }
-    if !cut_off.is_empty() {
-        let names = Vec::from_iter(cut_off.iter().map(|node| node.name.as_str()));
-        return Some(format!(
-            "the chain continues, but no blocks reach {}",
-            names.join(", ")
-        ));
-    }
     let mut problems = others.iter().flat_map(|node| &node.problems);
-    let misses_votes = problems.any(|problem| problem.contains(IS_ABSENT));
-    misses_votes.then(|| "the chain continues, but votes are missing".into())
+    let effect = if !cut_off.is_empty() {
+        let names = Vec::from_iter(cut_off.iter().map(|node| node.name.as_str()));
+        format!("no blocks reach {}", names.join(", "))
+    } else if problems.any(|problem| problem.contains(IS_ABSENT)) {
+        "votes are missing".into()
+    } else {
+        return None;
+    };
+    // A node that misses no vote may only not have noticed yet.
+    let has_quorum = |node: &&NodeStatus| {
+        let figure = node.absence.fault_tolerance.as_ref();
+        figure.is_some_and(|figure| figure.absent_power.0 > 0 && figure.spare_power >= 0)
+    };
+    let has_none = |node: &&NodeStatus| {
+        let figure = node.absence.fault_tolerance.as_ref();
+        figure.is_some_and(|figure| figure.spare_power < 0)
+    };
+    let is_ahead = |node: &&NodeStatus| height.is_some() && node.height > height;
+    let continues = others.iter().any(has_quorum) || others.iter().any(is_ahead);
+    Some(match continues && !others.iter().any(has_none) {
+        true => format!("the chain continues, but {effect}"),
+        false => effect,
+    })
 }
 
 /// Marks the problems that only repeat a verdict, and removes their remedies.
