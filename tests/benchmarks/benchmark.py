@@ -37,7 +37,7 @@ ON_PAGE = (
     *(cometbft.cometbft, speed.features, states.starts, joins.joins),
 )
 OTHERS = (
-    *(links.links, followers.followers, scale.scale, speed.transfers, flame.flame, builds.build),
+    *(links.links, followers.followers, scale.scale, speed.transfers, speed.streams, flame.flame, builds.build),
     *(budget.cold, cold_attacks.cold_blocks, joins.budget_join, states.jmt, budget.nomt),
 )
 # These scenarios take --rows, and write their tables themselves, even if one row has failed.

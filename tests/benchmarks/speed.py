@@ -3,10 +3,15 @@
 Each run has a new chain, and `bench` of this binary loads both sides.
 """
 
+import json
+import subprocess
+import sys
 import time
 from pathlib import Path
+from statistics import quantiles
 
 from chains import Chain, Load, testnet
+from harness.hosts import ENV
 from harness.program import example
 from meter import SERIAL_THREAD, cpu_seconds, peak_and_resident_bytes
 from results import Figures, Result
@@ -18,6 +23,7 @@ CPU, REPLICA_CPU = "CPU a transfer and node, µs", f"`{SERIAL_THREAD}` thread a 
 # Nodes connect and exchange their heads for a moment after the first block.
 SETTLE_SECONDS = 3
 ONE_VALIDATOR_SECONDS = 15
+STREAMS, STREAMS_RATE = 2000, 1000
 
 
 def throughput(chain: Chain, load: Load) -> Figures:
@@ -90,5 +96,37 @@ def features(settings: Settings) -> Result:
         with testnet(program) as chain:
             chain(f"program deploy counter {code}")
             return {name: chain.load(settings.program, settings.seconds, load).rate for name, load in loads.items()}
+
+    return settings.against_baseline(measure)
+
+
+def streams(settings: Settings) -> Result:
+    """2,000 event streams on one node, each for its own account, at 1,000 transfers/s"""
+    count = max(settings.sizes or [STREAMS])
+    options = f"--accounts {count} --rate {STREAMS_RATE}"
+    script = [sys.executable, "-B", str(Path(__file__).with_name("listeners.py"))]
+
+    def measure(program: Path) -> Figures:
+        with testnet(program) as chain:
+            chain(f"bench --seconds {count // STREAMS_RATE + 2} {options}", settings.program)
+            node, words = chain.pids()[:1], chain.host.command([*script, chain.url, str(count)])
+            with subprocess.Popen(words, env=ENV, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
+                assert process.stdout and process.stdout.readline(), "the streams were not opened"
+                begun, before = time.monotonic(), cpu_seconds(node)
+                load = chain.load(settings.program, settings.seconds, options)
+                cores = (cpu_seconds(node) - before) / (time.monotonic() - begun)
+                time.sleep(SETTLE_SECONDS)
+                received = json.loads(process.communicate()[0])
+            delays = quantiles(received["delays_ms"], n=100)
+            return {
+                RATE: load.rate,
+                # A transfer is about two accounts.
+                "delivered, %": 100 * received["transactions"] / (2 * load.report["committed"]),
+                "streams that were opened again": received["opened"] - received["streams"],
+                "from the proposal to the event, p50, ms": delays[49],
+                "from the proposal to the event, p99, ms": delays[98],
+                "CPU of the node, % of a core": 100 * cores,
+                MEMORY: peak_and_resident_bytes(node[0])[0] / 1e6,
+            }
 
     return settings.against_baseline(measure)

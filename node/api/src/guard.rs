@@ -20,6 +20,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use futures_util::TryStreamExt;
+use rustix::process::{Resource, getrlimit};
 use std::{
     collections::HashMap,
     net::IpAddr,
@@ -41,8 +42,14 @@ const PROBES_MAX: usize = 16;
 /// Most clients waiting for a transaction at once. When there are more, one of them is answered early.
 pub(super) const WAITS_MAX: u64 = 512;
 /// Most event streams at once. When there are more, one of them is closed.
-pub(super) const STREAMS_MAX: u64 = 64;
-/// Most old blocks read at once for event streams.
+pub(super) const STREAMS_MAX: u64 = if cfg!(test) { STREAMS_MIN } else { 2048 };
+/// So many are allowed, however few files the process may open.
+const STREAMS_MIN: u64 = 64;
+/// Streams get a third of the files that the process may open beyond these.
+const FILES_WITHOUT_STREAMS: u64 = 1024;
+/// Memory for the large events that their clients have not read yet, in bytes.
+pub(super) const UNSENT_EVENTS_BYTES_MAX: u64 = if cfg!(test) { 256 << 10 } else { 256 << 20 };
+/// Most blocks that are read, and events that are made, at once for event streams.
 const REPLAYS_MAX: usize = 4;
 /// Most queries and dry runs that run programs at once. They cost their clients nothing.
 const PROGRAMS_MAX: usize = 1;
@@ -67,6 +74,11 @@ const TIME_PER_BODY_BYTE: Duration = Duration::from_micros(125);
 /// How the page that sends a request is related to its target. Scripts cannot set this header.
 const FETCH_SITE: header::HeaderName = header::HeaderName::from_static("sec-fetch-site");
 
+pub(super) fn streams_max() -> u64 {
+    let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    (files.saturating_sub(FILES_WITHOUT_STREAMS) / 3).clamp(STREAMS_MIN, STREAMS_MAX)
+}
+
 /// The limits that all requests share.
 pub(super) struct Limits {
     requests: Arc<Semaphore>,
@@ -75,6 +87,7 @@ pub(super) struct Limits {
     probes: Arc<Semaphore>,
     pub waits: Arc<SlotPool>,
     pub streams: Arc<SlotPool>,
+    pub unsent_events: Arc<SlotPool>,
     pub snapshots: Arc<Semaphore>,
     pub replays: Arc<Semaphore>,
     pub programs: Arc<Semaphore>,
@@ -90,7 +103,8 @@ impl Default for Limits {
             clients: Mutex::default(),
             probes: semaphore(PROBES_MAX),
             waits: SlotPool::new(WAITS_MAX),
-            streams: SlotPool::new(STREAMS_MAX),
+            streams: SlotPool::new(streams_max()),
+            unsent_events: SlotPool::new(UNSENT_EVENTS_BYTES_MAX),
             snapshots: semaphore(SNAPSHOTS_MAX),
             replays: semaphore(REPLAYS_MAX),
             programs: semaphore(PROGRAMS_MAX),

@@ -111,6 +111,7 @@ struct Api {
     config: Arc<ApiConfig>,
     loopback: bool,
     limits: Arc<guard::Limits>,
+    streams: Arc<events::SharedByStreams>,
     tokens: Arc<access::Tokens>,
     explorer: Arc<explorer::Explorer>,
     /// Becomes true when the node stops. Event streams and waiting clients then end.
@@ -130,6 +131,7 @@ impl Api {
             config: Arc::new(config),
             loopback,
             limits: Arc::default(),
+            streams: Arc::default(),
             tokens: Arc::default(),
             explorer: Arc::new(explorer::Explorer::new(explorer)),
             closing,

@@ -1,8 +1,10 @@
 //! The HTTP server: accepts connections, with limits that apply before a request is read.
 
 use super::{
-    Api, ApiConfig, ExplorerFiles, proxied, routes,
-    slots::{Client, SlotPool, limit_address},
+    Api, ApiConfig, ExplorerFiles,
+    guard::{STREAMS_MAX, streams_max},
+    proxied, routes,
+    slots::{Client, Connection, SlotPool, limit_address},
 };
 use crate::{handle::Handle, tasks};
 use hyper::{
@@ -35,19 +37,20 @@ const GRACE: Duration = Duration::from_secs(5);
 /// Pause after a failed accept. The usual cause is a lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Clients get a third of the files that the process may open. Peers and stores need the rest.
+/// Requests get a third of the files that the process may open. Streams, peers and stores need the rest.
 /// The semaphore counts the sockets, which close a moment after their slots are evicted.
 fn connection_limits() -> (Arc<SlotPool>, Arc<Semaphore>) {
     let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
     let max = CONNECTIONS_MAX.min(files / 3);
-    if max < CONNECTIONS_MAX {
+    let streams = streams_max();
+    if max < CONNECTIONS_MAX || streams < STREAMS_MAX {
         tracing::warn!(
             target: "node::api::server",
-            "this process may open only {files} files, so it keeps at most {max} HTTP connections: \
-             raise the limit to 8192 with `ulimit -n` or `LimitNOFILE=`"
+            "this process may open only {files} files, so it keeps at most {max} HTTP connections \
+             and {streams} event streams: raise the limit to 8192 with `ulimit -n` or `LimitNOFILE=`"
         );
     }
-    let sockets = usize::try_from(max).unwrap_or_default() + CLOSING_MAX;
+    let sockets = usize::try_from(max + streams).unwrap_or_default() + CLOSING_MAX;
     (SlotPool::new(max), Arc::new(Semaphore::new(sockets)))
 }
 
@@ -115,14 +118,15 @@ async fn accept_until(
         };
         // Answers are small: send them without delay.
         let _ = stream.set_nodelay(true);
-        let mut slot = connections.acquire(limit_address(peer.ip()));
+        let slot = connections.acquire(limit_address(peer.ip()));
         let requests = slot.requests().clone();
-        let service = service.clone();
+        let (service, control) = (service.clone(), Connection::default());
+        let of_requests = control.clone();
         let answer = service_fn(move |mut request: hyper::Request<hyper::body::Incoming>| {
             let active = requests.begin();
             let sender = Client {
                 address: limit_address(proxied::client_address(peer.ip(), request.headers())),
-                connection: requests.clone(),
+                connection: of_requests.clone(),
             };
             request.extensions_mut().insert(sender);
             proxied::escape_key(request.uri_mut());
@@ -137,10 +141,12 @@ async fn accept_until(
         let connection = graceful.watch(connection);
         tasks::spawn(async move {
             tokio::select! {
+                // An evicted stream whose client reads can still end properly.
+                biased;
                 ended = connection => if let Err(error) = ended {
                     tracing::debug!(target: "node::api::server", %error, "an HTTP connection ended early");
                 },
-                () = slot.evicted() => {}
+                () = control.hold(slot) => {}
             }
             drop(permit);
         });

@@ -38,6 +38,7 @@ pub use storage::recovery::{
     resync::set_blocks_aside,
     wal::{allows_new_key, decides_alone, is_wiped, set_wal_aside, vote_from},
 };
+pub use threads::{POOL_THREADS_VARIABLE, pool_threads_among};
 pub use upgrades::file::decode as decode_approvals;
 
 use crate::config::{Config, NodeDir};
@@ -45,10 +46,10 @@ use serve::{ExitReason, FolderThreads, serve};
 use services::banned_peers::BannedPeers;
 use std::{thread::JoinHandle, time::Duration};
 use storage::recovery::recover_fetched;
-use threads::{lock, work_queue};
+use threads::lock;
 use tokio::sync::watch;
 
-/// How many files a node may open: four times what its connections and its folder need.
+/// How many files a node may open: twice what its connections, streams and folder need.
 const FILES_WANTED: u64 = 8192;
 
 /// How often a node that starts over checks whether its folder is free.
@@ -64,6 +65,7 @@ pub fn run(dir: &NodeDir, change: impl Fn(&mut Config)) -> Result<(), NodeError>
 
 fn run_until_signal(dir: &NodeDir, change: &dyn Fn(&mut Config)) -> Result<(), NodeError> {
     allow_many_files();
+    start_shared_pool()?;
     // Bind before replaying blocks, which can take seconds. The socket stays open when the node starts over, so that no other process
     // takes the address.
     let http = listen(&dir.config()?)?;
@@ -82,6 +84,20 @@ fn run_until_signal(dir: &NodeDir, change: &dyn Fn(&mut Config)) -> Result<(), N
     let result = run_again_and_again(recovered, &http, change, &stopping);
     signals.shutdown_background();
     result
+}
+
+/// By itself, rayon would start a thread for each core, and panic if it cannot.
+fn start_shared_pool() -> Result<(), NodeError> {
+    let pool = rayon::ThreadPoolBuilder::new().num_threads(threads::pool_threads());
+    // An error without a source says that the program has started the pool already.
+    match pool.build_global() {
+        Err(error) if std::error::Error::source(&error).is_some() => {
+            Err(NodeError::os("cannot start threads")(
+                std::io::Error::other(error),
+            ))
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Raises the number of files that this process may open. Many systems begin with 1,024. Idle HTTP connections could use them up, and
@@ -189,18 +205,23 @@ fn wait_for_folder(threads: &FolderThreads, stopping: &watch::Receiver<bool>) ->
     !*stopping.borrow()
 }
 
+/// Connections that may wait to be accepted. The kernel drops further ones, whose clients try again after a second.
+const LISTEN_BACKLOG: i32 = 4096;
+
 /// Binds the address of the node's HTTP interface.
 pub fn listen(config: &Config) -> Result<std::net::TcpListener, NodeError> {
     let address = config.http.address;
     let unbound = |source| NodeError::Http { address, source };
     let listener = std::net::TcpListener::bind(address).map_err(unbound)?;
+    let socket = socket2::SockRef::from(&listener);
+    socket.listen(LISTEN_BACKLOG).map_err(unbound)?;
     listener.set_nonblocking(true).map_err(unbound)?;
     Ok(listener)
 }
 
 /// Decoding transactions costs about a quarter of verifying them.
 fn api_threads() -> usize {
-    work_queue::verifying_threads().div_ceil(4).max(2)
+    threads::verifying_threads().div_ceil(4).max(2)
 }
 
 fn async_runtime(count: usize, name: &str) -> Result<tokio::runtime::Runtime, NodeError> {

@@ -8,6 +8,7 @@ use crate::failure::{Failure, Result};
 use node::{
     config::wait_for_ending_processes,
     platform::{self, Process},
+    runtime::{POOL_THREADS_VARIABLE, pool_threads_among},
 };
 use rustix::process::Signal;
 use snapshot::store::Inspector;
@@ -108,6 +109,12 @@ pub fn spawn(member: &Member, launcher_lock: Option<&Path>) -> Result<Child> {
     command.arg("node").arg("--dir").arg(&dir);
     if let Some(launcher_lock) = launcher_lock {
         command.arg("--until-lock-freed").arg(real(launcher_lock)?);
+    }
+    if std::env::var_os(POOL_THREADS_VARIABLE).is_none()
+        && let Some(folder) = member.dir.path().parent()
+    {
+        let nodes = Testnet::at(folder).members().map_or(1, |all| all.len());
+        command.env(POOL_THREADS_VARIABLE, pool_threads_among(nodes).to_string());
     }
     // Its own process group, so that Ctrl-C in the terminal reaches only the launcher.
     command

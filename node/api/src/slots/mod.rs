@@ -16,7 +16,7 @@ use std::{
     time::Duration,
 };
 use tokio::{
-    sync::{Notify, oneshot},
+    sync::{Notify, oneshot, watch},
     time::{Instant, timeout},
 };
 
@@ -105,16 +105,21 @@ impl SlotPool {
 
     /// Returns a slot at once. If the pool is full, evicts a slot of the address that has the most: an idle one if possible.
     pub(super) fn acquire(self: &Arc<Self>, client: IpAddr) -> Slot {
+        self.acquire_weight(client, 1)
+    }
+
+    /// Like [`Self::acquire`], and evicts as many slots as `weight` needs.
+    pub(super) fn acquire_weight(self: &Arc<Self>, client: IpAddr, weight: u64) -> Slot {
         let mut queue = self.lock();
         // Evict before adding the new slot: it is idle, and could be evicted itself.
-        while queue.weight() >= self.weight_max {
+        while queue.weight() + weight > self.weight_max {
             let idle = queue.oldest_of_heaviest(|slot| slot.requests.is_idle());
             let Some(number) = idle.or_else(|| queue.oldest_of_heaviest(|_| true)) else {
                 break;
             };
             queue.remove(number);
         }
-        self.add(&mut queue, client, 1)
+        self.add(&mut queue, client, weight)
     }
 
     /// Evicts the oldest idle slot of the address that has the most.
@@ -182,19 +187,60 @@ impl Drop for Slot {
     }
 }
 
+/// Lets a handler tell the server what becomes of its connection.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Connection(watch::Sender<Phase>);
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Phase {
+    #[default]
+    Requests,
+    Stream,
+    Closed,
+}
+
+impl Connection {
+    /// From now on it has a slot among the streams, and none among the connections.
+    pub(super) fn begin_stream(&self) {
+        self.0.send_replace(Phase::Stream);
+    }
+
+    pub(super) fn close(&self) {
+        self.0.send_replace(Phase::Closed);
+    }
+
+    pub(super) async fn closed(&self) {
+        let _ = self
+            .0
+            .subscribe()
+            .wait_for(|now| *now == Phase::Closed)
+            .await;
+    }
+
+    /// Keeps the slot while it serves requests, and returns when it must be closed.
+    pub(super) async fn hold(&self, mut slot: Slot) {
+        let mut phase = self.0.subscribe();
+        tokio::select! {
+            () = slot.evicted() => return,
+            _ = phase.wait_for(|now| *now != Phase::Requests) => {}
+        }
+        drop(slot);
+        self.closed().await;
+    }
+}
+
 #[derive(Clone, Debug)]
 pub(super) struct Client {
     /// The address that its slots are counted by: see [`limit_address`].
     pub(super) address: IpAddr,
-    /// The requests in progress on its connection.
-    pub(super) connection: ActiveRequests,
+    pub(super) connection: Connection,
 }
 
 impl Default for Client {
     fn default() -> Self {
         Self {
             address: Ipv4Addr::UNSPECIFIED.into(),
-            connection: ActiveRequests::default(),
+            connection: Connection::default(),
         }
     }
 }

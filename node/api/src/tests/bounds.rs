@@ -36,6 +36,28 @@ async fn a_client_with_very_many_event_streams_loses_its_own() {
     assert!(other.next().await.is_some() && flood[1].next().await.is_some());
 }
 
+#[tokio::test]
+async fn a_reader_that_stops_loses_its_stream_when_memory_is_short() {
+    let api = test_api();
+    let transfers = (0..100).map(|nonce| api.node.transfer(nonce, 1));
+    api.node.commit_transactions(transfers.collect());
+    let first_event = async |client| {
+        let response = api.get_from(client, "/v1/events?details=true&from=1").await;
+        let mut stream = response.into_body().into_data_stream().skip(1);
+        (stream.next().await.unwrap().unwrap(), stream)
+    };
+    let (event, mut reader) = first_event(OTHER).await;
+    let fitting = guard::UNSENT_EVENTS_BYTES_MAX / event.len() as u64;
+    drop(event);
+    let mut stopped = Vec::new();
+    for _ in 0..=fitting {
+        stopped.push(first_event(FLOODER).await);
+    }
+    assert!(stopped[0].1.next().await.is_none(), "the oldest has ended");
+    api.node.commit();
+    assert!(reader.next().await.is_some() && stopped[1].1.next().await.is_some());
+}
+
 /// Regression: 512 waits of one client kept all others from waiting.
 #[tokio::test(start_paused = true)]
 async fn a_client_with_very_many_waits_is_answered_early() {

@@ -18,7 +18,7 @@ use super::{
     Api, ApiConfig,
     guard::Limits,
     routes,
-    slots::{ActiveRequests, Client},
+    slots::{Client, Connection},
 };
 use axum::{
     Router,
@@ -77,7 +77,7 @@ fn test_api_of(node: FakeNode, config: ApiConfig, loopback: bool) -> TestApi {
 fn client(address: [u8; 4]) -> Client {
     Client {
         address: IpAddr::from(address),
-        connection: ActiveRequests::default(),
+        connection: Connection::default(),
     }
 }
 

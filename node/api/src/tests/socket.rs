@@ -1,7 +1,7 @@
 //! The API over real loopback connections.
 
 use super::{config, fake::FakeNode, local, test_api};
-use crate::{serve, server::CONNECTIONS_MAX, types};
+use crate::{guard::STREAMS_MAX, serve, server::CONNECTIONS_MAX, types};
 use futures_util::StreamExt;
 use std::{
     net::SocketAddr,
@@ -197,4 +197,30 @@ async fn a_slow_listener_is_told_that_it_lagged() {
         let block = read().await;
         assert!(block.contains(&format!("\nid: {height}\n")), "{block}");
     }
+}
+
+const EVENTS: &[u8] = b"GET /v1/events HTTP/1.1\r\nhost: localhost\r\n\r\n";
+
+#[tokio::test]
+async fn streams_and_other_connections_do_not_evict_each_other() {
+    let api = serve_api().await;
+    let (mut streams, mut idle) = (Vec::new(), Vec::new());
+    for _ in 0..STREAMS_MAX {
+        let mut stream = TcpStream::connect(api.address).await.unwrap();
+        exchange(&mut stream, EVENTS, ": open").await;
+        streams.push(stream);
+        idle.push(TcpStream::connect(api.address).await.unwrap());
+    }
+    api.node.commit();
+    for stream in &mut streams {
+        assert!(exchange(stream, b"", "id: 1").await.contains("id: 1"));
+    }
+    let request = b"GET /health HTTP/1.1\r\nhost: localhost\r\n\r\n";
+    let answer = exchange(&mut idle.pop().unwrap(), request, "\"ok\"}").await;
+    assert!(answer.contains("200 OK"), "{answer}");
+
+    let mut last = TcpStream::connect(api.address).await.unwrap();
+    exchange(&mut last, EVENTS, ": open").await;
+    let end = streams[0].read_to_end(&mut Vec::new()).await;
+    assert!(end.is_ok(), "the oldest is closed");
 }

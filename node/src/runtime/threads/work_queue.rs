@@ -9,23 +9,12 @@ use crate::{runtime::lock, tasks};
 use std::{
     convert::Infallible,
     io,
-    num::NonZero,
     panic::{AssertUnwindSafe, catch_unwind},
     sync::{
         Arc, Mutex,
         mpsc::{Receiver, SyncSender, TrySendError, sync_channel},
     },
-    thread,
 };
-
-/// More threads than this verify faster than the replica executes.
-const VERIFYING_THREADS_MAX: usize = 16;
-
-/// How many threads of a queue verify signatures: one for each core.
-pub fn verifying_threads() -> usize {
-    let cores = thread::available_parallelism().map_or(1, NonZero::get);
-    cores.min(VERIFYING_THREADS_MAX)
-}
 
 pub struct QueueLimits<T> {
     pub waiting_max: usize,

@@ -4,7 +4,10 @@
 use crate::{
     runtime::{
         NodeError,
-        threads::work_queue::{QueueLimits, WorkQueue, verifying_threads},
+        threads::{
+            verifying_threads,
+            work_queue::{QueueLimits, WorkQueue},
+        },
     },
     tasks,
 };

@@ -12,7 +12,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 const IDLE: usize = 1100;
 const WAITING: usize = 512;
-const STREAMS: usize = 64;
+const STREAMS: usize = 2100;
 /// Time for all these connections to be opened.
 const CONNECT_TIME: Duration = Duration::from_secs(3);
 const REOPEN_AFTER: Duration = Duration::from_millis(200);

@@ -221,7 +221,7 @@ pub const ALL: &[Mode] = &[
     },
     Mode {
         name: "greedy-client",
-        attack: "One client opens 1,100 idle HTTP connections, 512 waiting requests and 64 event streams.",
+        attack: "One client opens 1,100 idle HTTP connections, 512 waiting requests and 2,100 event streams.",
         expected: "Other clients are served.",
         run: http::greedy_client,
     },

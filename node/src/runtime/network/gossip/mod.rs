@@ -21,7 +21,10 @@ use super::{
 use crate::runtime::{
     monitoring::{alarms::Alarms, instruments::DropReason},
     services::Services,
-    threads::work_queue::{QueueLimits, WorkQueue, verifying_threads},
+    threads::{
+        verifying_threads,
+        work_queue::{QueueLimits, WorkQueue},
+    },
 };
 use consensus::MessageChecker;
 use ledger::envelope::Attestation;

@@ -5,7 +5,10 @@
 //! node loads all of it first: on demand, a block could need hundreds of chunks from the disk, each
 //! with dozens of patches.
 
-use crate::{runtime::threads::background, tasks};
+use crate::{
+    runtime::threads::{background, pool_threads},
+    tasks,
+};
 use ::snapshot::{
     manifest::Manifest,
     store::{DeferredChunks, Store, StoreError},
@@ -82,6 +85,7 @@ fn load_all(chunks: DeferredChunks) {
     let begun = Instant::now();
     // The shared thread pool also executes blocks, which must not wait.
     let pool = rayon::ThreadPoolBuilder::new()
+        .num_threads(pool_threads())
         .thread_name(|_| "state-loader".into())
         .start_handler(|_| background::lower_priority(NICENESS))
         .build();

@@ -107,6 +107,7 @@ fn is_cancelled(stopping: &watch::Receiver<bool>) -> bool {
 
 fn start_verifiers() -> Result<Arc<rayon::ThreadPool>, NodeError> {
     let pool = rayon::ThreadPoolBuilder::new()
+        .num_threads(crate::runtime::threads::pool_threads())
         .thread_name(|_| "sync".into())
         .start_handler(|_| background::lower_priority(NICENESS));
     let pool = pool.build().map(Arc::new).map_err(std::io::Error::other);

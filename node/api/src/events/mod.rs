@@ -8,34 +8,39 @@
 //! their heights are used again. A client with a position then gets an error, and one that has only
 //! such a height gets an alarm.
 
+mod filter;
+mod recent;
+mod text;
+
+pub(crate) use recent::SharedByStreams;
+
 use super::{
     Api,
-    blocks::add_movements,
-    blocks::detail,
     error::ApiError,
     extract::{EventsQuery, Query, parameter_bytes},
     past,
-    slots::{ActiveRequest, Client, Slot},
-    types::{self, BlockEvent, EventPosition, Extended, ExtendedBlockEvent, Receipt},
+    slots::{Client, Slot},
+    types::{self, EventPosition},
 };
-use crate::handle::{BlockName, NodeView, ReadError};
+use crate::{
+    handle::{BlockName, NodeView, ReadError},
+    tasks,
+};
 use axum::{
+    body::{Body, Bytes},
     extract::State,
     http::{HeaderMap, StatusCode, Uri},
-    response::{
-        IntoResponse, Sse,
-        sse::{Event, KeepAlive},
-    },
+    response::IntoResponse,
 };
+use filter::{Filter, IndexedBlock};
 use futures_util::{StreamExt, stream};
-use ledger::{
-    block::CommittedBlock,
-    hash::Address,
-    state::{block_subjects, entries::Key, failed_calls, legacy::transaction_id},
-    units::Height,
+use ledger::units::Height;
+use recent::RecentBlocks;
+use std::{convert::Infallible, sync::Arc, time::Duration};
+use tokio::{
+    sync::{broadcast, oneshot},
+    time::{Instant, Interval, MissedTickBehavior, interval_at, timeout},
 };
-use std::{collections::BTreeSet, convert::Infallible, sync::Arc, time::Duration};
-use tokio::sync::{broadcast, watch};
 
 /// A comment line is sent after this long without an event, so that a dead connection is noticed.
 /// Proxies close a silent one, nginx after 60 s.
@@ -46,85 +51,63 @@ const ID_INTERVAL: u64 = 100;
 /// The header with the id of the last event that the client has seen. Browsers send it by themselves.
 const LAST_EVENT_ID: &str = "last-event-id";
 
-/// Tells nginx to pass each event on at once, not when its buffer is full.
-const UNBUFFERED: (&str, &str) = ("x-accel-buffering", "no");
+/// An event above this size counts against the memory of all streams until it is sent.
+const SMALL_EVENT_BYTES_MAX: usize = 16 << 10;
 
-/// Selects the transactions that a client has asked for.
-struct Filter {
-    query: EventsQuery,
-    key_prefix: Option<Vec<u8>>,
-}
-
-impl Filter {
-    const fn has_filter(&self) -> bool {
-        self.query.account.is_some() || self.query.space.is_some()
-    }
-
-    const fn has_details(&self) -> bool {
-        self.query.details || self.has_filter()
-    }
-
-    /// Whether the client asked for a transaction with these subjects.
-    fn selects(&self, subjects: &BTreeSet<Key>) -> bool {
-        let is_in_space = |space: &String| match &self.key_prefix {
-            None => {
-                subjects.contains(&Key::Space(space.clone()))
-                    || self.query.failed && subjects.contains(&failed_calls(space))
-            }
-            Some(prefix) => subjects.iter().any(|subject| match subject {
-                Key::Record { space: its, key } => its == space && key.starts_with(prefix),
-                _ => false,
-            }),
-        };
-        let is_of = |account: Address| subjects.contains(&Key::Account(account));
-        self.query.account.is_none_or(is_of) && self.query.space.as_ref().is_none_or(is_in_space)
-    }
-
-    /// The event for a block. `None` if the client did not ask for any of its transactions.
-    fn event(&self, node: &dyn NodeView, committed: &CommittedBlock) -> Option<ExtendedBlockEvent> {
-        let header = &committed.block.header;
-        let all = &committed.block.transactions;
-        let mut selected: Vec<u32> = (0..).take(all.len()).collect();
-        if self.has_filter() {
-            let mut subjects = block_subjects(committed);
-            selected.retain(|_| subjects.next().is_some_and(|its| self.selects(&its)));
-            selected.first()?;
-        }
-        let details = || selected.iter().filter_map(|at| detail(committed, *at));
-        let ids = selected
-            .iter()
-            .map(|at| transaction_id(header.protocol_version, &all[*at as usize]));
-        let reports = all.iter().filter(|one| one.transaction.is_made_by_node());
-        let block = BlockEvent {
-            transactions: all.len() as u64,
-            reports: reports.count() as u64,
-            details: self.has_details().then(|| details().collect()),
-            ..BlockEvent::new(header, committed.certificate.round, ids.collect())
-        };
-        let receipts = if self.has_details() {
-            Receipt::all_in(all, &selected)
-        } else {
-            Vec::new()
-        };
-        let mut event = ExtendedBlockEvent::of(block, receipts);
-        if let Some(details) = &mut event.facts.details {
-            add_movements(node, committed, details);
-        }
-        Some(event)
-    }
-}
+const HEADERS: [(&str, &str); 4] = [
+    ("content-type", "text/event-stream"),
+    ("cache-control", "no-cache"),
+    // The connection no longer counts among those for requests.
+    ("connection", "close"),
+    // Tells nginx to pass each event on at once, not when its buffer is full.
+    ("x-accel-buffering", "no"),
+];
 
 struct Listener {
     api: Api,
-    filter: Arc<Filter>,
+    client: Client,
+    filter: Filter,
+    recent: Arc<RecentBlocks>,
     /// The next block to send.
     next: Height,
     /// The newest block that the client can get.
     newest: Height,
     events: broadcast::Receiver<crate::handle::Event>,
-    closing: watch::Receiver<bool>,
-    slot: Slot,
-    _active: ActiveRequest,
+    branch_poll: Interval,
+    /// Whether an event has come since the last tick of `branch_poll`.
+    has_news: bool,
+    /// Keeps the stream's slot.
+    _lease: Lease,
+}
+
+/// Dropping it frees a slot.
+type Lease = oneshot::Sender<Infallible>;
+
+/// Closes the client's connection if the slot is evicted. A stream could not notice that itself:
+/// it does not run while its client does not read.
+fn lease(mut slot: Slot, client: &Client) -> Lease {
+    let (lease, dropped) = oneshot::channel();
+    let connection = client.connection.clone();
+    tasks::spawn(async move {
+        tokio::select! {
+            biased;
+            _ = dropped => {}
+            () = slot.evicted() => connection.close(),
+        }
+    });
+    lease
+}
+
+/// A large event, until the kernel has taken all of it.
+struct UnsentEvent {
+    bytes: Bytes,
+    _lease: Lease,
+}
+
+impl AsRef<[u8]> for UnsentEvent {
+    fn as_ref(&self) -> &[u8] {
+        &self.bytes
+    }
 }
 
 #[utoipa::path(get, path = types::paths::EVENTS, tag = "node", summary = "Follow blocks and other events", params(EventsQuery), responses(
@@ -171,28 +154,42 @@ pub(super) async fn events(
         StreamStart::At(first) => undone_alarm(&api, first),
         _ => None,
     };
+    client.connection.begin_stream();
+    let (mut closing, connection) = (api.closing.clone(), client.connection.clone());
+    let ended = async move {
+        tokio::select! {
+            _ = closing.wait_for(|closing| *closing) => {}
+            () = connection.closed() => {}
+        }
+    };
+    let mut branch_poll = interval_at(Instant::now() + BRANCH_POLL, BRANCH_POLL);
+    branch_poll.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let listener = Listener {
-        slot: api.limits.streams.acquire(client.address),
-        _active: client.connection.begin(),
-        closing: api.closing.clone(),
+        _lease: lease(api.limits.streams.acquire(client.address), &client),
+        recent: api.streams.recent_blocks(),
         api,
-        filter: Arc::new(Filter {
+        client,
+        filter: Filter {
             query,
             key_prefix: uri.query().and_then(|query| parameter_bytes(query, "key")),
-        }),
+        },
         next,
         newest,
         events,
+        branch_poll,
+        has_news: false,
     };
-    let stream = stream::unfold(listener, |mut listener| async {
+    let events = stream::unfold(listener, async |mut listener| {
         let event = listener.next().await?;
-        Some((Ok::<_, Infallible>(event), listener))
+        Some((listener.counted(event), listener))
     });
-    // Some proxies and browsers hold the head of an answer back until its body begins.
-    let opening = [Some(Event::default().comment("open")), warning];
-    let stream = stream::iter(opening.into_iter().flatten().map(Ok)).chain(stream);
-    let stream = Sse::new(stream).keep_alive(KeepAlive::new().interval(KEEP_ALIVE));
-    Ok(([UNBUFFERED], stream))
+    let kept_alive = stream::unfold(events.boxed(), async |mut events| {
+        let event = timeout(KEEP_ALIVE, events.next()).await;
+        Some((event.unwrap_or(Some(text::EMPTY_COMMENT))?, events))
+    });
+    let opening = stream::iter([text::OPENING].into_iter().chain(warning));
+    let all = opening.chain(kept_alive.take_until(ended));
+    Ok((HEADERS, Body::from_stream(all.map(Ok::<_, Infallible>))))
 }
 
 /// Where a client wants its stream to begin.
@@ -251,7 +248,7 @@ const UNKNOWN_BLOCKS_MAX: u64 = 10_000;
 const BRANCH_POLL: Duration = Duration::from_secs(1);
 
 /// The alarm for a client that may have seen an undone block before `first`.
-fn undone_alarm(api: &Api, first: Height) -> Option<Event> {
+fn undone_alarm(api: &Api, first: Height) -> Option<Bytes> {
     let height = first.previous()?;
     let all = api.node.past()?.undone();
     let undone = all
@@ -273,45 +270,23 @@ fn undone_alarm(api: &Api, first: Height) -> Option<Event> {
     for list in ["transaction_ids", "details"] {
         event[list] = serde_json::json!([]);
     }
-    encode_as("alarm", None, &event)
+    text::encode_as("alarm", None, &event)
 }
 
 impl Listener {
-    /// Waits for the next event. Returns `None` when the node stops, when the stream's slot is given to another client, when a block cannot
-    /// be read, or when the chain has left this node's branch. The client then asks another node.
-    async fn next(&mut self) -> Option<Event> {
+    /// Waits for the next event. Returns `None` when a block cannot be read, or when the chain has
+    /// left this node's branch. The client then asks another node.
+    async fn next(&mut self) -> Option<Bytes> {
         loop {
             let event = if self.next <= self.newest {
                 let height = self.next;
-                let read = read_event(&self.api, &self.filter, height);
-                let event = tokio::select! {
-                    _ = self.closing.wait_for(|closing| *closing) => return None,
-                    () = self.slot.evicted() => return None,
-                    event = read => event.ok()?,
-                };
+                let event = self.read_event(height).await.ok()?;
                 self.next = height.next();
-                if event.is_none() && height.0.is_multiple_of(ID_INTERVAL) {
-                    return Some(Event::default().id(height.to_string()));
-                }
-                event
+                let needs_id = height.0.is_multiple_of(ID_INTERVAL);
+                event.or_else(|| needs_id.then(|| text::only_id(height)))
             } else {
-                let received = tokio::select! {
-                    _ = self.closing.wait_for(|closing| *closing) => return None,
-                    () = self.slot.evicted() => return None,
-                    received = self.events.recv() => received,
-                    () = tokio::time::sleep(BRANCH_POLL) => match self.api.node.why_abandoned() {
-                        Some(_) => return None,
-                        None => continue,
-                    },
-                };
-                let event = match received {
-                    Ok(event) => event,
-                    Err(broadcast::error::RecvError::Lagged(missed)) => {
-                        types::Event::Lagged(types::Lagged { missed })
-                    }
-                    Err(broadcast::error::RecvError::Closed) => return None,
-                };
-                self.select(event).and_then(encode)
+                let event = self.receive().await?;
+                self.select(event)
             };
             if event.is_some() {
                 return event;
@@ -319,60 +294,88 @@ impl Listener {
         }
     }
 
+    async fn receive(&mut self) -> Option<types::Event> {
+        loop {
+            tokio::select! {
+                received = self.events.recv() => {
+                    self.has_news = true;
+                    return match received {
+                        Ok(event) => Some(event),
+                        Err(broadcast::error::RecvError::Lagged(missed)) => {
+                            Some(types::Event::Lagged(types::Lagged { missed }))
+                        }
+                        Err(broadcast::error::RecvError::Closed) => None,
+                    };
+                }
+                _ = self.branch_poll.tick() => {
+                    let is_quiet = !std::mem::take(&mut self.has_news);
+                    if is_quiet && self.api.node.why_abandoned().is_some() {
+                        return None;
+                    }
+                }
+            }
+        }
+    }
+
     /// Returns the event if the client gets it now. A block that must be read from the log first comes in the next turn of [`next`](Self::next).
-    fn select(&mut self, event: types::Event) -> Option<types::Event> {
+    fn select(&mut self, event: types::Event) -> Option<Bytes> {
         let types::Event::Block(block) = &event else {
-            return (!self.filter.has_filter()).then_some(event);
+            return (!self.filter.has_filter()).then(|| text::encode(event))?;
         };
-        if block.height < self.next {
+        let height = block.height;
+        if height < self.next {
             return None;
         }
-        self.newest = block.height;
-        if self.filter.has_details() || block.height > self.next {
+        self.newest = height;
+        if self.filter.has_details() || height > self.next {
             return None;
         }
-        self.next = block.height.next();
-        Some(event)
+        self.next = height.next();
+        let encode =
+            || text::encode(event).inspect(|text| self.recent.add_bytes(height, text.len()));
+        self.recent.get(height).plain.get_or_init(encode).clone()
     }
-}
 
-/// Reads a block and creates its event. `None` if the client did not ask for any of its transactions.
-async fn read_event(
-    api: &Api,
-    filter: &Arc<Filter>,
-    height: Height,
-) -> Result<Option<Event>, ApiError> {
-    // A stream without matching blocks would otherwise read as fast as it can.
-    let _permit = api.limits.replays.acquire().await;
-    let filter = Arc::clone(filter);
-    api.read(move |node| {
-        let event = filter.event(node, &past::block(node, &BlockName::Height(height))?);
-        Ok(event.and_then(encode_block))
-    })
-    .await
-}
-
-fn encode(event: types::Event) -> Option<Event> {
-    match event {
-        types::Event::Block(block) => encode_block(ExtendedBlockEvent::of(block, Vec::new())),
-        other => encode_as(other.name(), None, &other),
+    /// The event of a block in the log. `None` if the client did not ask for any of its transactions.
+    async fn read_event(&self, height: Height) -> Result<Option<Bytes>, ApiError> {
+        let (api, shared) = (&self.api, self.recent.get(height));
+        let read = async || {
+            // A stream without matching blocks would otherwise read as fast as it can.
+            let _permit = api.limits.replays.acquire().await;
+            let indexed = api.read(move |node| {
+                let block = IndexedBlock::new(past::block(node, &BlockName::Height(height))?);
+                Ok((block.bytes(), block))
+            });
+            let (bytes, block) = indexed.await?;
+            self.recent.add_bytes(height, bytes);
+            Ok::<_, ApiError>(Arc::new(block))
+        };
+        let block = Arc::clone(shared.indexed.get_or_try_init(read).await?);
+        let Some(selected) = self.filter.select(&block) else {
+            return Ok(None);
+        };
+        let has_details = self.filter.has_details();
+        let _permit = api.limits.replays.acquire().await;
+        api.read(move |node| {
+            Ok(text::encode_block(block.event(
+                node,
+                &selected,
+                has_details,
+            )))
+        })
+        .await
     }
-}
 
-fn encode_block(block: ExtendedBlockEvent) -> Option<Event> {
-    let height = block.base.height;
-    let event = Extended::new(types::Event::Block(block.base), block.facts);
-    encode_as(event.base.name(), Some(height), &event)
-}
-
-fn encode_as(name: &str, id: Option<Height>, event: &impl serde::Serialize) -> Option<Event> {
-    let text = serde_json::to_string(event);
-    let text = text.inspect_err(|error| tracing::warn!(target: "node::api::events", %error, name, "failed to encode an event"));
-    let mut encoded = Event::default().event(name);
-    if let Some(height) = id {
-        encoded = encoded.id(height.to_string());
+    /// Makes a large event count against the memory of all streams.
+    fn counted(&self, bytes: Bytes) -> Bytes {
+        if bytes.len() <= SMALL_EVENT_BYTES_MAX {
+            return bytes;
+        }
+        let pool = &self.api.limits.unsent_events;
+        let slot = pool.acquire_weight(self.client.address, bytes.len() as u64);
+        let _lease = lease(slot, &self.client);
+        Bytes::from_owner(UnsentEvent { bytes, _lease })
     }
-    Some(encoded.data(text.ok()?))
 }
 
 #[cfg(test)]

@@ -1,0 +1,79 @@
+//! What all streams need of the newest blocks, prepared once.
+
+use super::filter::IndexedBlock;
+use axum::body::Bytes;
+use ledger::units::Height;
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak},
+};
+use tokio::sync::OnceCell;
+
+/// Streams that are further behind the others read their blocks themselves.
+const BLOCKS_MAX: usize = 1024;
+const BYTES_MAX: usize = 32 << 20;
+
+/// Each part is made by the first stream that needs it.
+#[derive(Default)]
+pub(super) struct SharedBlock {
+    pub indexed: OnceCell<Arc<IndexedBlock>>,
+    /// The event of the streams without details.
+    pub plain: OnceLock<Option<Bytes>>,
+}
+
+#[derive(Default)]
+pub(super) struct RecentBlocks(Mutex<Kept>);
+
+#[derive(Default)]
+struct Kept {
+    /// Each with its size.
+    blocks: BTreeMap<Height, (Arc<SharedBlock>, usize)>,
+    bytes: usize,
+}
+
+impl Kept {
+    /// The newest block stays, however large it is.
+    fn trim(&mut self) {
+        while (self.blocks.len() > BLOCKS_MAX || self.bytes > BYTES_MAX && self.blocks.len() > 1)
+            && let Some((_, (_, bytes))) = self.blocks.pop_first()
+        {
+            self.bytes -= bytes;
+        }
+    }
+}
+
+impl RecentBlocks {
+    fn lock(&self) -> MutexGuard<'_, Kept> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn get(&self, height: Height) -> Arc<SharedBlock> {
+        let mut kept = self.lock();
+        let block = Arc::clone(&kept.blocks.entry(height).or_default().0);
+        kept.trim();
+        block
+    }
+
+    /// Counts a part that has been made.
+    pub(super) fn add_bytes(&self, height: Height, bytes: usize) {
+        let mut kept = self.lock();
+        if let Some((_, size)) = kept.blocks.get_mut(&height) {
+            *size += bytes;
+            kept.bytes += bytes;
+            kept.trim();
+        }
+    }
+}
+
+/// Only the streams hold the blocks, so a node without streams keeps none.
+#[derive(Default)]
+pub(crate) struct SharedByStreams(Mutex<Weak<RecentBlocks>>);
+
+impl SharedByStreams {
+    pub(super) fn recent_blocks(&self) -> Arc<RecentBlocks> {
+        let mut weak = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let blocks = weak.upgrade().unwrap_or_default();
+        *weak = Arc::downgrade(&blocks);
+        blocks
+    }
+}
