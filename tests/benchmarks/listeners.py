@@ -19,6 +19,7 @@ RECONNECT_SECONDS = 1
 @dataclass
 class Received:
     opened: int = 0
+    # Those that the account of their stream has sent.
     transactions: int = 0
     # From the time in the block's header.
     delays_ms: list[float] = field(default_factory=list)
@@ -46,7 +47,7 @@ async def follow(url: str, account: str, received: Received) -> None:
                 received.opened += 1
             elif line.startswith(b"data: ") and line.endswith(b"\n"):
                 event = json.loads(line[6:])
-                received.transactions += len(event["transaction_ids"])
+                received.transactions += sum(one["sender"] == account for one in event["details"])
                 received.delays_ms.append(1e3 * time.time() - event["time"])
                 position = f"last-event-id: {event['height']}\r\n"
         writer.close()

@@ -120,8 +120,7 @@ def streams(settings: Settings) -> Result:
             delays = quantiles(received["delays_ms"], n=100)
             return {
                 RATE: load.rate,
-                # A transfer is about two accounts.
-                "delivered, %": 100 * received["transactions"] / (2 * load.report["committed"]),
+                "delivered, %": 100 * received["transactions"] / load.report["committed"],
                 "streams that were opened again": received["opened"] - received["streams"],
                 "from the proposal to the event, p50, ms": delays[49],
                 "from the proposal to the event, p99, ms": delays[98],

@@ -22,11 +22,19 @@ def holders(user: User, path: str, height: int = 1) -> set[Node]:
     return {node for node, answer in answers.items() if answer and answer.get("verified") is not False}
 
 
+def has_indexed(node: Node, path: str) -> bool:
+    """A backfill puts blocks into the log a moment before it indexes their transactions."""
+    block, status = node.get(path), node.get("status")
+    return bool(block and status) and (status["earliest_block"] or 0) <= block["height"]
+
+
 def read(world: World, do: str, path: str, promise: Promise = Promise.READ, **request: Any) -> tuple[User, Any]:
     """The answer is `None` for an error, which is true only if no node of the user serves `path`."""
     user = world.user()
     world.note(f"{user.name} reads {do} {request!s:.140}")
     before = holders(user, path, world.chain.height)
+    if do == "tx":
+        before = {node for node in before if has_indexed(node, path)}
     answer = user.ask(do, **request)
     world.chain.advance()
     fields = answer | answer.get("error", {})
