@@ -228,6 +228,8 @@ fn new_nodes_execute_every_block_if_no_peer_has_a_snapshot() {
         ),
     ] {
         let net = Testnet::up_with("--validators 1 --snapshot-interval 1000000");
+        // With the faucet's key, the command would request a snapshot.
+        std::fs::remove_file(net.dir().join("keys/faucet")).unwrap();
         net.ok(&format!("testnet add --sync {sync}"));
         let line = net.wait_for_log_line(
             "node1",
