@@ -3,14 +3,24 @@
 import json
 from typing import Any
 
-from harness.program import ROOT, Program, binary, fetch, sandbox
+from harness.program import BURNER, ROOT, Program, binary, fetch, sandbox
 from harness.scene import LAST_VALID, PAYEE
-from test_saved_proofs import IDLER, replace_validator
 
-from tintype import Client, Genesis, Put, SecretKey, Sender, Transaction, Transfer, call, deploy
+from tintype import Client, Genesis, Operation, Put, SecretKey, Sender, Transaction, Transfer, call, deploy
 
 FALSE, INCOMPLETE, UNREADABLE = "verification_failed", "unverified", "bad_answer"
 RESULT_FIELDS = ("height", "state_root", "block_hash", "time", "proven", "not_proven")
+# Its method `burn` returns at once.
+IDLER = BURNER.replace(bytes.fromhex("03400c000b"), bytes.fromhex("0101010101"))
+
+
+def replace_validator(program: Program, old: str, new: str, options: str = "") -> int:
+    """Returns the first height without the old validator."""
+    program(f"testnet add {new} --validator {options}")
+    height = int(program(f"tx validator remove {old}")["height"]) + 2
+    program.reach(f"testnet/{new}", height)
+    program(f"testnet stop {old}")
+    return height
 
 
 def save_answers(program: Program) -> dict[str, Any]:
@@ -27,9 +37,9 @@ def save_answers(program: Program) -> dict[str, Any]:
     sender = Sender(client, key)
     sender.send(deploy("idler", IDLER))
     # These fill more than ten blocks, so the last one is pending at a snapshot height.
-    contents = [*[[Transfer(key.address, 1)] * 64] * 40, [call("idler", "none")]]
+    contents: list[list[Operation]] = [*[[Transfer(key.address, 1)] * 64] * 40, [call("idler", "none")]]
     nonces = enumerate(contents, client.account(key.address).nonce)
-    sent = [Transaction.sign(key, client.chain_id(), nonce, LAST_VALID, one) for nonce, one in nonces]
+    sent = [Transaction.sign(key, client.chain_id(), nonce, LAST_VALID, tuple(one)) for nonce, one in nonces]
     fetch(f"{url}/v1/transactions", [{"transaction": one.encoded.hex()} for one in sent])
     pictured = (fetch(f"{url}/v1/transactions/{sent[-1].id}?wait=30")["height"] - 1) // 10 * 10
     program.reach("testnet/third", pictured + 3)
@@ -108,7 +118,9 @@ def main() -> None:
         header = saved["parameters"]["header"]
         trusts["parameters"] = f"{header['height']}:{saved['parameters']['certificate']['block']}"
         own_block = f"{saved['payment']['height']}:{saved['payment']['block_hash']}"
-        cases = [({"name": name, "answer": name, "trust": trusts[name]}, None) for name in saved]
+        cases: list[tuple[dict[str, Any], str | None]] = [
+            ({"name": name, "answer": name, "trust": trusts[name]}, None) for name in saved
+        ]
         others = [
             ("its own block", "payment", own_block, None),
             ("another block", "early payment", own_block, INCOMPLETE),

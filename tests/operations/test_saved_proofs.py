@@ -10,15 +10,14 @@ from typing import Any
 
 from harness import fixtures
 from harness.pages import BLOCK
-from harness.program import BURNER, ROOT, Program, eventually, fetch, stop, text_of
+from harness.program import ROOT, eventually, fetch, stop, text_of
 from harness.scene import LAST_VALID, PAYEE, Scene
+from make_saved_proofs import IDLER, replace_validator
 
 from tintype import Client, Genesis, SecretKey, Sender, Transaction, Transfer, call, deploy
 
 GENESIS = "--genesis testnet/genesis.json"
 LATER_SECONDS = 400 * 24 * 3600
-# Its method `burn` returns at once.
-IDLER = BURNER.replace(bytes.fromhex("03400c000b"), bytes.fromhex("0101010101"))
 # Fields that the same code checks in each kind of answer.
 SHARED = ("trust_path", "header", "certificate", "block", "applied_in")
 # Becomes a second field of the same name in the file.
@@ -56,15 +55,6 @@ def edits(value: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[str, tuple[s
 
 def header_of(answer: Any) -> Any:
     return (answer.get("block") or answer.get("record") or answer)["header"]
-
-
-def replace_validator(program: Program, old: str, new: str, options: str = "") -> int:
-    """Returns the first height without the old validator."""
-    program(f"testnet add {new} --validator {options}")
-    height = int(program(f"tx validator remove {old}")["height"]) + 2
-    program.reach(f"testnet/{new}", height)
-    program(f"testnet stop {old}")
-    return height
 
 
 class Auditor(Scene):
