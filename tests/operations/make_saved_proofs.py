@@ -37,9 +37,10 @@ def save_answers(program: Program) -> dict[str, Any]:
     sender = Sender(client, key)
     sender.send(deploy("idler", IDLER))
     # These fill more than ten blocks, so the last one is pending at a snapshot height.
-    contents: list[list[Operation]] = [*[[Transfer(key.address, 1)] * 64] * 40, [call("idler", "none")]]
+    transfers: tuple[Operation, ...] = (Transfer(key.address, 1),) * 64
+    contents = [transfers] * 40 + [(call("idler", "none"),)]
     nonces = enumerate(contents, client.account(key.address).nonce)
-    sent = [Transaction.sign(key, client.chain_id(), nonce, LAST_VALID, tuple(one)) for nonce, one in nonces]
+    sent = [Transaction.sign(key, client.chain_id(), nonce, LAST_VALID, one) for nonce, one in nonces]
     fetch(f"{url}/v1/transactions", [{"transaction": one.encoded.hex()} for one in sent])
     pictured = (fetch(f"{url}/v1/transactions/{sent[-1].id}?wait=30")["height"] - 1) // 10 * 10
     program.reach("testnet/third", pictured + 3)
