@@ -49,7 +49,9 @@ pub fn partition_effect(nodes: &[NodeStatus]) -> Option<String> {
     let running = nodes.iter().filter(|node| node.state == State::Running);
     let (cut_off, others): (Vec<_>, Vec<_>) = running.partition(|node| is_cut_off(node));
     let height = cut_off.iter().filter_map(|node| node.height).max();
-    if let Some(height) = height.filter(|_| !others.iter().any(|node| node.ready)) {
+    // A node that follows only some spaces stays ready without blocks.
+    let gets_blocks = |node: &&NodeStatus| node.ready && node.spaces.is_empty();
+    if let Some(height) = height.filter(|_| !others.iter().any(gets_blocks)) {
         return Some(format!(
             "no group has a quorum, so the chain is stalled at height {height}"
         ));
@@ -117,5 +119,36 @@ pub(super) fn blame_differing_nodes(nodes: &mut [NodeStatus], others: &[OtherNod
         if node.verdict.differs() && node.state == State::Unreachable && node.pid.is_none() {
             node.remedies = vec![NodePlace::Remote.advice(&node.name, RemedyKind::Restart.into())];
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use ledger::units::Height;
+
+    #[test]
+    fn a_follower_of_spaces_does_not_hide_a_stall() {
+        let ready = NodeStatus {
+            state: State::Running,
+            ready: true,
+            peers: 1,
+            height: Some(Height(7)),
+            ..NodeStatus::default()
+        };
+        let stalled = NodeStatus {
+            stands_still_seconds: Some(15),
+            ..ready.clone()
+        };
+        let reader = NodeStatus {
+            spaces: vec!["notes".parse().unwrap()],
+            ..ready.clone()
+        };
+        let is_stalled = |other| {
+            let effect = partition_effect(&[stalled.clone(), other]).unwrap();
+            effect.contains("stalled at height 7")
+        };
+        assert!(is_stalled(reader));
+        assert!(!is_stalled(ready));
     }
 }
