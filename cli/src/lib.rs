@@ -30,6 +30,7 @@ mod sending;
 mod setup;
 pub mod testnet;
 pub mod text;
+mod thread_limit;
 
 // The paths that these modules have in a release.
 pub use self::{
@@ -59,6 +60,7 @@ pub fn main() -> ExitCode {
     if let commands::Command::Node(args) = &cli.command {
         log::json::choose(args.log_format, &context.dir);
     }
+    thread_limit::exit_on_panic(context.out);
     // macOS allows 256 at first, which is too few for a benchmark or a large testnet.
     node::runtime::allow_many_files();
     cli.apply_state_memory(&context);
@@ -74,15 +76,13 @@ pub fn main() -> ExitCode {
         .and_then(|()| cli.apply_secrets(&context))
         .and_then(|()| commands::run(&context, cli.command, Cli::command))
         .and_then(|()| context.out.check_written_after_work());
-    match result.map_err(Failure::or_disk_full) {
+    match result.map_err(|failure| thread_limit::explain(failure.or_disk_full())) {
         Ok(()) => ExitCode::SUCCESS,
         Err(mut failure) => {
             let names = names::Names::of_chain(&context);
             failure.message = names.show_failure(Some(&failure.code), &failure.message);
             nodes::circumstances::explain(&context, &mut failure);
-            if !log::json::log_failure(&failure) || context.out.is_json() {
-                context.out.failure(&failure);
-            }
+            log::report_failure(context.out, &failure);
             ExitCode::from(failure.exit as u8)
         }
     }

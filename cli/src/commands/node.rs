@@ -14,11 +14,13 @@ use crate::{
     output::version,
     setup::claim::{claim_folder, fault_of, spawn, unexplained},
     testnet::lock,
+    thread_limit,
 };
 use ::node::{
     config::NodeDir,
     diagnosis::{Facts, FolderFaultKind as Kind, diagnose},
     platform,
+    runtime::pool_threads_among,
 };
 use clap::Args;
 use ledger::light::Checkpoint;
@@ -58,6 +60,7 @@ pub struct NodeArgs {
 pub fn run(context: &Context, args: &NodeArgs) -> Result {
     let dir = NodeDir::new(&context.dir);
     let is_taken = dir.is_running();
+    thread_limit::check_nodes(1, pool_threads_among(1))?;
     let name = dir
         .config()
         .map_or_else(|_| context.folder_name(), |config| config.name);

@@ -4,7 +4,10 @@
 pub mod json;
 pub mod level;
 
-use crate::failure::{Failure, Result};
+use crate::{
+    failure::{Failure, Result},
+    output::Output,
+};
 use node::config::NodeDir;
 use std::{
     collections::HashMap,
@@ -39,6 +42,13 @@ pub fn start(dir: &NodeDir) -> Result {
         tracing::warn!("{warning}");
     }
     Ok(())
+}
+
+/// Prints the failure that ends the process.
+pub(crate) fn report_failure(out: Output, failure: &Failure) {
+    if !json::log_failure(failure) || out.is_json() {
+        out.failure(failure);
+    }
 }
 
 pub fn start_at(level: &str) -> Result {

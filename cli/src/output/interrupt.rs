@@ -67,7 +67,9 @@ pub fn clear_unfinished(what: &'static str) {
 
 /// Starts the thread that ends the process on Ctrl-C or SIGTERM.
 pub fn listen(out: Output) -> Result {
-    let failed = |e: std::io::Error| Failure::failed("io", format!("cannot handle signals: {e}"));
+    let failed = |e: std::io::Error| {
+        Failure::failed("io", format!("cannot start the thread for signals: {e}"))
+    };
     let (mut receiver, sender) = UnixStream::pair().map_err(failed)?;
     for signal in [SIGINT, SIGTERM] {
         let sender = sender.try_clone().map_err(failed)?;

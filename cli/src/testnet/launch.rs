@@ -1,7 +1,7 @@
 //! Starts nodes, one or all together.
 
 use super::{Member, Testnet, create, lock, network_config, ports, process, saved, twin};
-use crate::{failure::Result, output::Output};
+use crate::{failure::Result, output::Output, thread_limit};
 use node::versions;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use recovery::replaced;
@@ -41,6 +41,9 @@ pub fn start(
     is_interrupted: &dyn Fn() -> bool,
 ) -> Result<Children> {
     process::wait_for_killed(members);
+    if let Some(first) = members.first() {
+        thread_limit::check_nodes(members.len(), process::pool_threads(first))?;
+    }
     let mut attempts = 1;
     loop {
         match start_once(out, testnet, members, launcher_lock, is_interrupted) {

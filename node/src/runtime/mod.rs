@@ -38,7 +38,7 @@ pub use storage::recovery::{
     resync::set_blocks_aside,
     wal::{allows_new_key, decides_alone, is_wiped, set_wal_aside, vote_from},
 };
-pub use threads::{POOL_THREADS_VARIABLE, pool_threads_among};
+pub use threads::{POOL_THREADS_VARIABLE, limit as thread_limit, pool_threads_among};
 pub use upgrades::file::decode as decode_approvals;
 
 use crate::config::{Config, NodeDir};
@@ -165,7 +165,7 @@ fn run_again_and_again(
         // The network has one thread: a second one costs more in wake-ups than it saves.
         let (runtime, api) = (
             async_runtime(1, "network")?,
-            async_runtime(api_threads(), "http")?,
+            async_runtime(threads::api_threads(threads::verifying_threads()), "http")?,
         );
         let mut stop = stopping.clone();
         let stopped = async move {
@@ -217,11 +217,6 @@ pub fn listen(config: &Config) -> Result<std::net::TcpListener, NodeError> {
     socket.listen(LISTEN_BACKLOG).map_err(unbound)?;
     listener.set_nonblocking(true).map_err(unbound)?;
     Ok(listener)
-}
-
-/// Decoding transactions costs about a quarter of verifying them.
-fn api_threads() -> usize {
-    threads::verifying_threads().div_ceil(4).max(2)
 }
 
 fn async_runtime(count: usize, name: &str) -> Result<tokio::runtime::Runtime, NodeError> {

@@ -110,12 +110,7 @@ pub fn spawn(member: &Member, launcher_lock: Option<&Path>) -> Result<Child> {
     if let Some(launcher_lock) = launcher_lock {
         command.arg("--until-lock-freed").arg(real(launcher_lock)?);
     }
-    if std::env::var_os(POOL_THREADS_VARIABLE).is_none()
-        && let Some(folder) = member.dir.path().parent()
-    {
-        let nodes = Testnet::at(folder).members().map_or(1, |all| all.len());
-        command.env(POOL_THREADS_VARIABLE, pool_threads_among(nodes).to_string());
-    }
+    command.env(POOL_THREADS_VARIABLE, pool_threads(member).to_string());
     // Its own process group, so that Ctrl-C in the terminal reaches only the launcher.
     command
         .env_remove("TINTYPE_DIR")
@@ -126,6 +121,11 @@ pub fn spawn(member: &Member, launcher_lock: Option<&Path>) -> Result<Child> {
     command
         .spawn()
         .map_err(|e| Failure::io("cannot start", &program, &e))
+}
+
+/// The node's share of the machine's cores.
+pub fn pool_threads(member: &Member) -> usize {
+    pool_threads_among(nodes_on_machine(member) as usize)
 }
 
 /// Waits until a started node has bound its ports.

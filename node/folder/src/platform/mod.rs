@@ -3,7 +3,7 @@
 //! | | Linux | portable |
 //! |---|---|---|
 //! | state, arguments and memory of a process | `/proc` | `ps` |
-//! | free and total memory | `/proc` | unknown |
+//! | free and total memory, limits of a container | `/proc` | unknown |
 //! | priority of background threads | lower | unchanged |
 //! | a paused node whose launcher dies | is resumed, and stops | gets SIGHUP as an orphan |
 //!
@@ -59,30 +59,43 @@ pub fn free_memory_bytes() -> Option<u64> {
 
 /// The memory of the machine, or the limit of this process's control groups if that is less.
 pub fn total_memory_bytes() -> Option<u64> {
-    let read = |path: &Path| fs::read_to_string(path).ok();
-    uses_linux().then(|| total_memory_from(&read))?
+    uses_linux().then(|| total_memory_from(&read_file))?
 }
 
-fn total_memory_from(read: &dyn Fn(&Path) -> Option<String>) -> Option<u64> {
-    let mut total = bytes_of(&read(Path::new("/proc/meminfo"))?, "MemTotal:")?;
-    for line in read(Path::new("/proc/self/cgroup"))
-        .unwrap_or_default()
-        .lines()
-    {
-        let (root, group, files): (_, _, &[&str]) = match *line.splitn(3, ':').collect::<Vec<_>>() {
-            // Above `memory.high` the kernel slows a process down until it is useless.
-            [_, "", group] => ("/sys/fs/cgroup", group, &["memory.max", "memory.high"]),
-            [_, "memory", group] => ("/sys/fs/cgroup/memory", group, &["memory.limit_in_bytes"]),
+fn total_memory_from(read: &ReadFile) -> Option<u64> {
+    let total = bytes_of(&read(Path::new("/proc/meminfo"))?, "MemTotal:")?;
+    // Above `memory.high` the kernel slows a process down until it is useless.
+    let files = ["memory.max", "memory.high", "memory.limit_in_bytes"];
+    Some(group_limit(read, "memory", &files).map_or(total, |limit| limit.min(total)))
+}
+
+/// How many threads and processes this process's control groups allow, if they have a limit.
+pub fn threads_max_of_group() -> Option<u64> {
+    uses_linux().then(|| group_limit(&read_file, "pids", &["pids.max"]))?
+}
+
+type ReadFile<'a> = dyn Fn(&Path) -> Option<String> + 'a;
+
+fn read_file(path: &Path) -> Option<String> {
+    fs::read_to_string(path).ok()
+}
+
+/// The lowest number in these files of this process's control groups, of version 1 or 2.
+fn group_limit(read: &ReadFile, controller: &str, files: &[&str]) -> Option<u64> {
+    let mut limits = Vec::new();
+    for line in read(Path::new("/proc/self/cgroup"))?.lines() {
+        let (root, group) = match *line.splitn(3, ':').collect::<Vec<_>>() {
+            [_, name, group] if name.is_empty() || name == controller => (name, group),
             _ => continue,
         };
         // The limits of all parents count. A container may see its own group as the root.
         for group in Path::new(group.trim_start_matches('/')).ancestors() {
-            let folder = Path::new(root).join(group);
-            let limit = |file| read(&folder.join(file))?.trim().parse().ok();
-            total = files.iter().filter_map(limit).fold(total, u64::min);
+            let folder = Path::new("/sys/fs/cgroup").join(root).join(group);
+            let limit = |file| read(&folder.join(file))?.trim().parse::<u64>().ok();
+            limits.extend(files.iter().filter_map(limit));
         }
     }
-    Some(total)
+    limits.into_iter().min()
 }
 
 /// Reads a line such as `VmRSS:  64 kB` from a file in `/proc`.

@@ -13,7 +13,10 @@ pub use folder::{StartFiles, faults_of_stopped};
 use super::{
     chain_view::{ChainView, Tip},
     lock,
-    monitoring::{clocks::block_in_future, jobs::Job},
+    monitoring::{
+        clocks::block_in_future,
+        jobs::{Job, Jobs},
+    },
     services::Services,
     snapshots::SnapshotService,
     storage::recovery::damage::Hole,
@@ -48,6 +51,7 @@ pub async fn watch(services: &Services) -> Infallible {
     let mut has_warned_of_budget = false;
     loop {
         tokio::time::sleep(CHECK_EVERY).await;
+        check_threads(&services.jobs);
         let health = Health::of(services);
         if !has_warned_of_budget && let Some(why) = health.budget_too_small() {
             tracing::warn!("{why}");
@@ -58,6 +62,12 @@ pub async fn watch(services: &Services) -> Infallible {
         health.check_absence();
         health.check();
     }
+}
+
+/// If tokio cannot start a blocking thread, the work waits without an error until new work comes.
+fn check_threads(jobs: &Jobs) {
+    jobs.report(Job::StartThreads, tasks::spawn_thread("check", || ()));
+    drop(tasks::spawn_blocking(|| ()));
 }
 
 /// Notices what the operator does to the folder, until the task is aborted.

@@ -4,7 +4,10 @@
 //! is one of the status's `problems` until the job works again. It does not end the node's
 //! readiness: the node still follows the chain.
 
-use crate::{runtime::lock, tasks};
+use crate::{
+    runtime::threads::{limit, lock},
+    tasks,
+};
 use api_types::RemedyKind;
 use futures_util::FutureExt;
 use ledger::store::StoreError;
@@ -58,6 +61,7 @@ pub enum Job {
     StoreNodes,
     KeepBlocksIntact,
     FillHole,
+    StartThreads,
 }
 
 impl Job {
@@ -68,7 +72,7 @@ impl Job {
             (Self::KeepDiskFree, _) => RemedyKind::FreeSpace,
             // These try again only when they have something new to write, which may be never.
             (Self::Thread(_), _) | (_, RESTART | DISK) => RemedyKind::Restart,
-            (Self::KeepUpWithSnapshots, _) => RemedyKind::Inspect,
+            (Self::KeepUpWithSnapshots | Self::StartThreads, _) => RemedyKind::Inspect,
             _ => RemedyKind::FixFiles,
         }
     }
@@ -77,6 +81,7 @@ impl Job {
     const fn texts(self) -> (&'static str, &'static str) {
         match self {
             Self::Thread(_) => ("has lost a thread", "Restart the node, and report this bug"),
+            Self::StartThreads => ("cannot start threads", limit::HELP),
             Self::WriteSnapshots => ("cannot write snapshots", DISK),
             Self::KeepUpWithSnapshots => ("skips snapshots", "Check the load of the disk"),
             Self::RemoveSnapshots => ("cannot remove old snapshots", DISK),
@@ -151,8 +156,10 @@ impl Jobs {
     fn record_problem(&self, job: Job, cause: &dyn Display) {
         let (what, help) = job.texts();
         let mut problem = format!("this node {what}: {cause}");
-        // The errors of the stores bring this advice along.
-        if !problem.contains("check the disk") {
+        if limit::is_cause_of(&problem) {
+            problem = format!("this node {what}: {}; {}", limit::describe(), limit::HELP);
+        } else if !problem.contains("check the disk") {
+            // The errors of the stores bring this advice along.
             problem = format!("{problem}. {help}");
         }
         let before = lock(&self.0).insert(job, problem.clone());

@@ -2,6 +2,7 @@
 
 pub mod background;
 pub mod clock;
+pub mod limit;
 pub mod work_queue;
 
 use std::{
@@ -17,19 +18,28 @@ const POOL_THREADS_MAX: usize = 16;
 
 /// The threads of a pool that only computes: one for each core.
 pub fn pool_threads() -> usize {
-    let given = std::env::var(POOL_THREADS_VARIABLE).ok();
-    let given = given.and_then(|text| text.parse::<NonZero<usize>>().ok());
-    given.map_or_else(|| cores().min(POOL_THREADS_MAX), NonZero::get)
+    pool_threads_among(1)
 }
 
 /// The threads of a pool that verifies signatures.
 pub fn verifying_threads() -> usize {
-    pool_threads().min(cores()).min(POOL_THREADS_MAX)
+    verifiers_among(pool_threads())
+}
+
+fn verifiers_among(pool_threads: usize) -> usize {
+    pool_threads.min(cores()).min(POOL_THREADS_MAX)
+}
+
+/// Decoding transactions costs about a quarter of verifying them.
+pub fn api_threads(verifiers: usize) -> usize {
+    verifiers.div_ceil(4).max(2)
 }
 
 /// The size of the pools of each of so many nodes on this machine.
 pub fn pool_threads_among(nodes: usize) -> usize {
-    share_of(cores(), nodes)
+    let given = std::env::var(POOL_THREADS_VARIABLE).ok();
+    let given = given.and_then(|text| text.parse::<NonZero<usize>>().ok());
+    given.map_or_else(|| share_of(cores(), nodes), NonZero::get)
 }
 
 /// Twice an equal share, because the nodes are seldom all busy at once.
