@@ -127,6 +127,11 @@ impl Plan {
 
 pub fn run(context: &Context, plan: Plan, call: Option<&Operation>) -> Result<BenchReport> {
     let clients = synced_nodes(context)?;
+    if cfg!(debug_assertions) {
+        context.out.tell(
+            "warning: this binary is not optimised, so it is several times slower; build it with `cargo install` or `--release`",
+        );
+    }
     interrupt::set_unfinished(
         "load",
         UnfinishedWork {

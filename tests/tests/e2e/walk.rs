@@ -49,6 +49,13 @@ fn the_commands_of_the_readme_work() {
 }
 
 #[test]
+fn bench_says_whether_its_binary_is_optimised() {
+    let output = Testnet::up().run("bench --seconds 1 --rate 10 --accounts 8");
+    let warns = output.stderr.contains("this binary is not optimised");
+    assert_eq!(warns, cfg!(debug_assertions), "{output:?}");
+}
+
+#[test]
 fn bench_reports_its_figures_and_loses_no_transaction() {
     let net = Testnet::up();
     let report = net.ok("bench --seconds 2 --rate 100 --accounts 8");
