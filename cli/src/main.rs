@@ -1,7 +1,7 @@
 //! The `tintype` binary.
 //!
-//! It keeps the system's allocator: mimalloc and jemalloc update the state tree 5 to 25 % faster,
-//! but a node with mimalloc took twice the memory, which is what limits a state.
+//! It keeps the system's allocator: with a million accounts, jemalloc commits up to 9 % more
+//! transfers and mimalloc no more, but both raise the peak memory, which is what limits a state.
 
 use std::process::ExitCode;
 
