@@ -1,7 +1,7 @@
 # Commands for contributors. `just` lists them. (https://just.systems)
 
 # The simulator as the gate builds it, with the assertions of a debug build.
-gate_simulator := "--locked -p tintype-tests --bin simulate"
+gate_simulator := "--profile test --locked -p tintype-tests --bin simulate"
 
 # List the recipes.
 default:

@@ -37,8 +37,9 @@ ON_PAGE = (
     *(cometbft.cometbft, speed.features, states.starts, joins.joins),
 )
 OTHERS = (
-    *(links.links, followers.followers, scale.scale, speed.transfers, speed.streams, flame.flame, builds.build),
-    *(budget.cold, cold_attacks.cold_blocks, joins.budget_join, states.jmt, budget.nomt),
+    *(links.links, followers.followers, scale.scale, speed.transfers, speed.streams, flame.flame),
+    *(builds.build, builds.first_run, budget.cold, cold_attacks.cold_blocks, joins.budget_join),
+    *(states.jmt, budget.nomt),
 )
 # These scenarios take --rows, and write their tables themselves, even if one row has failed.
 WITH_ROWS = {"release": [*release.ROWS, *links.RELEASE_ROWS], "links": [*links.ROWS], "scale": [*scale.ROWS]}

@@ -212,7 +212,7 @@ class Page(unittest.TestCase):
     def test_one_command_writes_all_tables_except_the_separate_runs(self):
         shown = set(re.findall(r"<!-- just benchmark (.*) -->", page.PATH.read_text()))
         run = {name for name, one in benchmark.SCENARIOS.items() if one in benchmark.ON_PAGE}
-        separate = {"scale", "followers", "cold", "cold-blocks", "build"}
+        separate = {"scale", "followers", "cold", "cold-blocks", "streams", "build", "first-run"}
         self.assertEqual(shown, run | {page.HEAD, *links.TABLES, "release: hosts"} | separate)
 
     def test_one_commit_and_machine_are_named_once(self):

@@ -70,7 +70,7 @@ def install(crates, prefix):
     (source / ".cargo/config.toml").write_text("\n".join(config))
     shutil.copy(ROOT / "Cargo.lock", source)
     cargo(source, "update", "--quiet", "--workspace")
-    cargo(source, "install", "--debug", "--locked", "--path=.", f"--root={prefix}")
+    cargo(source, "install", "--profile=test", "--locked", "--path=.", f"--root={prefix}")
     return prefix / "bin/tintype"
 
 
