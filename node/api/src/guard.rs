@@ -51,6 +51,8 @@ const FILES_WITHOUT_STREAMS: u64 = 1024;
 pub(super) const UNSENT_EVENTS_BYTES_MAX: u64 = if cfg!(test) { 256 << 10 } else { 256 << 20 };
 /// Most blocks that are read, and events that are made, at once for event streams.
 const REPLAYS_MAX: usize = 4;
+/// Most streams that look up the newest block at once. A burst would otherwise start a thread for each.
+const OPENINGS_MAX: usize = 4;
 /// Most queries and dry runs that run programs at once. They cost their clients nothing.
 const PROGRAMS_MAX: usize = 1;
 /// Most snapshots taken at once on request.
@@ -90,6 +92,7 @@ pub(super) struct Limits {
     pub unsent_events: Arc<SlotPool>,
     pub snapshots: Arc<Semaphore>,
     pub replays: Arc<Semaphore>,
+    pub openings: Arc<Semaphore>,
     pub programs: Arc<Semaphore>,
     bodies: Arc<SlotPool>,
     short_bodies: Arc<SlotPool>,
@@ -107,6 +110,7 @@ impl Default for Limits {
             unsent_events: SlotPool::new(UNSENT_EVENTS_BYTES_MAX),
             snapshots: semaphore(SNAPSHOTS_MAX),
             replays: semaphore(REPLAYS_MAX),
+            openings: semaphore(OPENINGS_MAX),
             programs: semaphore(PROGRAMS_MAX),
             bodies: SlotPool::new(BODIES_BYTES_MAX),
             short_bodies: SlotPool::new(SHORT_BODIES_BYTES_MAX),

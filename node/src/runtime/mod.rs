@@ -208,6 +208,11 @@ fn wait_for_folder(threads: &FolderThreads, stopping: &watch::Receiver<bool>) ->
 /// Connections that may wait to be accepted. The kernel drops further ones, whose clients try again after a second.
 const LISTEN_BACKLOG: i32 = 4096;
 
+/// What the kernel takes for a client beyond the data in flight. Without a limit, it holds 4 MB for each
+/// client that has stopped reading.
+#[cfg(target_os = "linux")]
+const UNSENT_BYTES_MAX: u32 = 32 << 10;
+
 /// Binds the address of the node's HTTP interface.
 pub fn listen(config: &Config) -> Result<std::net::TcpListener, NodeError> {
     let address = config.http.address;
@@ -215,6 +220,11 @@ pub fn listen(config: &Config) -> Result<std::net::TcpListener, NodeError> {
     let listener = std::net::TcpListener::bind(address).map_err(unbound)?;
     let socket = socket2::SockRef::from(&listener);
     socket.listen(LISTEN_BACKLOG).map_err(unbound)?;
+    // Accepted connections inherit the option.
+    #[cfg(target_os = "linux")]
+    if let Err(error) = socket.set_tcp_notsent_lowat(UNSENT_BYTES_MAX) {
+        tracing::warn!(%error, "cannot set TCP_NOTSENT_LOWAT; slow HTTP clients take more memory");
+    }
     listener.set_nonblocking(true).map_err(unbound)?;
     Ok(listener)
 }
