@@ -11,17 +11,20 @@ use std::{panic, sync::Once};
 /// Checks that so many nodes with pools of this size can start, before any of them changes a file.
 pub fn check_nodes(nodes: usize, pool_threads: usize) -> Result {
     let count = nodes * limit::threads_of_node(pool_threads);
-    let needs = match nodes {
-        1 => "a node needs".to_owned(),
-        _ => format!("{nodes} nodes need"),
+    let users = match nodes {
+        1 => "a node".to_owned(),
+        _ => format!("{nodes} nodes"),
     };
-    limit::check(count).map_err(|_| failure(&format!("the {count} threads that {needs}")))
+    limit::check(count).map_err(|_| failure(&format!("{count} more threads for {users}")))
 }
 
 /// Replaces the failure if a limit on threads is its cause. Its own words may blame something else.
 pub fn explain(found: Failure) -> Failure {
     // Other codes say more, or quote a node on another host.
-    let is_vague = matches!(&*found.code, "io" | "node_failed" | "node_ended");
+    let is_vague = matches!(
+        &*found.code,
+        "io" | "node_failed" | "node_ended" | "signer_failed"
+    );
     let is_cause = limit::is_cause_of(&found.message) || found.message.contains(limit::HELP);
     if !is_vague || !is_cause {
         return found;

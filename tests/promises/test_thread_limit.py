@@ -1,6 +1,8 @@
 """At a limit on threads, a command gives one error that names the limit, and changes no data."""
 
 import os
+import re
+import shutil
 import subprocess
 import unittest
 from contextlib import ExitStack
@@ -44,6 +46,31 @@ class ThreadLimit(unittest.TestCase):
 
         self.limited(1000)("testnet --detach")
         self.assertEqual(self.tintype("tx transfer alice bob 5")["status"], "committed")
+
+    def test_near_the_limit_a_testnet_runs_whole_or_names_the_limit(self):
+        self.tintype.start_testnet()
+        self.tintype("testnet down")
+        error = self.limited(20)("testnet --detach", 1)["error"]
+        needed = int(re.search(r"(\d+) more threads", error["message"])[1])
+        outcomes = set()
+        for threads in range(needed, needed + 40, 8):
+            code, answer = self.limited(threads).run("testnet --detach")
+            outcomes |= {answer["error"]["code"]} if code else {node["state"] for node in answer["nodes"]}
+            self.tintype("testnet down")
+        self.assertEqual(outcomes, {"thread_limit", "running"})
+
+    def test_a_refused_node_is_not_created(self):
+        self.tintype.start_testnet()
+        self.assert_names_limit(30, "testnet add")
+        self.assertEqual(len(self.tintype("status")["nodes"]), 4)
+
+    def test_a_signer_does_not_blame_its_disk(self):
+        self.tintype.start_testnet("--validators 1")
+        self.tintype("testnet down")
+        allowed = self.tintype("init --dir node")["public_key"]
+        self.tintype("init --dir signer")
+        shutil.copy(self.tintype.folder / "testnet/node0/genesis.json", self.tintype.folder / "signer")
+        self.assert_names_limit(2, f"signer --dir signer --listen 127.0.0.1:0 --allow {allowed}")
 
     def test_other_commands_do_not_panic(self):
         self.tintype.start_testnet()

@@ -41,6 +41,9 @@ pub fn first_block(
     loop {
         let polled_at = Instant::now();
         let status = poller.poll()?;
+        if status.nodes.iter().any(|node| node.pid.is_none()) {
+            process::check_had_threads(&testnet.members()?)?;
+        }
         // A large testnet may need longer than the limit to connect, and to adapt its timeouts.
         // Further rounds are no progress once each node has had its turn.
         let peers: u64 = status.nodes.iter().map(|node| node.peers).sum();

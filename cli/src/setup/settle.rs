@@ -5,7 +5,7 @@ use crate::{
     failure::Result,
     nodes::status::{NetworkStatus, NodeStatus, Poller, State},
     output::Output,
-    testnet::{Member, Testnet, layout::Layout},
+    testnet::{Member, Testnet, layout::Layout, process},
 };
 use client::api::Partition;
 use ledger::units::Height;
@@ -70,6 +70,7 @@ pub fn settle_unless(
         // Polling many nodes takes the processor from them.
         pause = POLL_INTERVAL.max(polled_at.elapsed());
     }
+    process::check_had_threads(started)?;
     Ok(status)
 }
 

@@ -129,7 +129,7 @@ impl Signer {
         };
         match tasks::spawn_thread("accept", accept) {
             Ok(_) => failure.recv().unwrap_or_else(io::Error::other),
-            Err(error) => error,
+            Err(error) => io::Error::new(error.kind(), format!("cannot start a thread: {error}")),
         }
     }
 

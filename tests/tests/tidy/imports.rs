@@ -50,7 +50,7 @@ const ORDERS: [(&str, &str); 9] = [
     (
         "cli/src",
         "args > commands > {archives, bench, sending, setup} > governance > text > names > \
-         nodes > testnet > thread_limit > {log, output}",
+         nodes > testnet > thread_limit > log > output",
     ),
 ];
 

@@ -19,6 +19,7 @@ use crate::{
     },
     setup::settle::settle,
     testnet::{Member, Testnet, create, launch, layout::Layout, not_running, separates},
+    thread_limit,
 };
 use clap::{Args, ValueEnum};
 use client::{
@@ -33,7 +34,10 @@ use ledger::{
     units::{Amount, Height, Power},
     validator_change::ValidatorChange,
 };
-use node::config::{Sync, SyncMode};
+use node::{
+    config::{Sync, SyncMode},
+    runtime::pool_threads_among,
+};
 use serde_json::{Map, json};
 use std::time::{Duration, Instant};
 
@@ -90,6 +94,7 @@ pub fn run(context: &Context, args: &AddArgs) -> Result {
     let testnet = context.testnet()?;
     let mut others = other_nodes(context, &testnet, args.name.as_deref().unwrap_or(""))?;
     check_can_admit(&testnet, &others)?;
+    thread_limit::check_nodes(1, pool_threads_among(testnet.members()?.len() + 1))?;
     let sync = Sync {
         mode: match args.sync {
             SyncArg::Auto => SyncMode::Auto,

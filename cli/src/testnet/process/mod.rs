@@ -8,7 +8,7 @@ use crate::failure::{Failure, Result};
 use node::{
     config::wait_for_ending_processes,
     platform::{self, Process},
-    runtime::{POOL_THREADS_VARIABLE, pool_threads_among},
+    runtime::{POOL_THREADS_VARIABLE, pool_threads_among, thread_limit},
 };
 use rustix::process::Signal;
 use snapshot::store::Inspector;
@@ -169,6 +169,14 @@ pub fn ended(member: &Member, how: &str) -> Failure {
         false => Failure::failed("node_ended", message)
             .help(format!("see its log with `tintype testnet logs {name}`")),
     }
+}
+
+/// Fails if a node that was just started has ended at a limit on threads, which all nodes share.
+pub fn check_had_threads(started: &[Member]) -> Result {
+    let has_failed =
+        |member: &&Member| !member.dir.is_running() && log_end(member).contains(thread_limit::HELP);
+    let failed = started.iter().find(has_failed);
+    failed.map_or(Ok(()), |member| Err(ended(member, "has exited")))
 }
 
 /// Extends a timeout by the time that the node needs to create the generated records of its genesis, if there are any.

@@ -10,8 +10,8 @@ use std::{io, sync::RwLock, thread};
 
 pub const HELP: &str = "raise the limit (`docker run --pids-limit`, `TasksMax=` in systemd, or `ulimit -u`), or run fewer nodes";
 
-/// The threads of an idle node beside its pools, nine of them in sled.
-const FIXED_THREADS: usize = 26;
+/// The threads of a node beside its pools, nine of them in sled. About five only run now and then.
+const FIXED_THREADS: usize = 32;
 /// The threads of [`check`] only wait.
 const STACK_BYTES: usize = 64 << 10;
 
