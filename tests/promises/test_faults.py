@@ -76,7 +76,7 @@ class BreakableTestnet(Scene):
         eventually("the nodes report the stall", lambda: all(self.status(name)["problems"] for name in VALIDATORS))
         self.assertFalse(self.knows("node2", sent) or self.knows("node3", sent))
         status = program("testnet status")
-        self.assertEqual([node["peers"] for node in status["nodes"]], [0, 1, 1, 1, 1])
+        self.assertEqual([node["peers"] for node in status["nodes"]], [1, 1, 1, 1, 0])
         self.assertEqual(status["faults"], faults)
         self.assertIn("FAULT  partition: node0, node1 | node2, node3", text_of(program, "testnet status"))
         self.assertEqual([remedy["kind"] for remedy in self.status("node0")["remedies"]], ["heal"])

@@ -218,7 +218,7 @@ test('lying nodes do not deceive a page that knows the chain', async (t) => {
   const lies = [
     [`/account/${bob}`, (answer) => 'balance' in answer && (answer.balance = 777), /balance1,00\d,\d{3}/],
     [`/account/${bob}`, (answer) => 'balance' in answer && delete answer.proof, 'This did not work'],
-    ['/state', ({ accounts }) => accounts?.splice(0), 'alice'],
+    ['/state', ({ accounts }) => Array.isArray(accounts) && accounts.splice(0), 'alice'],
     [`/block/${height}`, ({ outcomes }) => outcomes?.fill('not_a_writer'), 'wrong answer'],
     [`/block/${height}`, ({ header }) => header && (header.state_root = other), 'wrong answer'],
     [`/block/${height}`, ({ certificate }, { pathname }) => /light/.test(pathname) && certificate.signatures.pop(), 'wrong answer'],
