@@ -52,16 +52,16 @@ check-macos:
 test *ARGS="--workspace":
     cargo test --locked {{ARGS}}
 
-# Write docs/commands.md again, and compare the references of settings and errors with the code.
+# Write docs/reference/commands.md again, and compare the references of settings and errors with the code.
 references:
     TINTYPE_WRITE_DOCS=1 cargo test --locked --workspace --test tidy -- references error_codes
 
-# Run the commands of the README and of docs/tour.md, in bash and in zsh.
+# Run the commands of the README and of docs/guide/testnet.md, in bash and in zsh.
 tour: (ci "terminal" "-p" "test_tour.py")
 
-# Write the output that docs/tour.md shows, with the binary in TINTYPE, or the one that Cargo built last.
+# Write the output that docs/guide/testnet.md shows, with the binary in TINTYPE, or the one that Cargo built last.
 tour-output: python-packages
-    target/python/bin/python -m harness.samples docs/tour.md
+    target/python/bin/python -m harness.samples docs/guide/testnet.md
 
 # Run all tests several times while all cores are busy, to find tests that fail now and then.
 steady TIMES="3":
@@ -127,7 +127,7 @@ python-packages:
 hostile *ARGS="list":
     cargo run --release --locked -p tintype-hostile -- {{ARGS}}
 
-# Measure scenarios of docs/benchmarks.md; `just benchmark --help` lists them.
+# Measure scenarios of docs/reference/benchmarks.md; `just benchmark --help` lists them.
 benchmark *ARGS: python-packages
     target/python/bin/python tests/benchmarks/benchmark.py {{ARGS}}
 

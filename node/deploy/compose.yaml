@@ -1,4 +1,4 @@
-# One operator's host: a node and its backup. docs/deploying.md has the steps. The file `.env` beside
+# One operator's host: a node and its backup. docs/guide/deploying.md has the steps. The file `.env` beside
 # this one has TINTYPE_BACKUP_PLACE and the AWS_ variables, and TINTYPE_TOKEN on a private chain.
 name: tintype
 

@@ -1,4 +1,4 @@
-# Four validators and a backup. docs/deploying.md has the steps. You provide:
+# Four validators and a backup. docs/guide/deploying.md has the steps. You provide:
 #   Secret    tintype-keys     a key under the name of each pod
 #   ConfigMap tintype-genesis  genesis.json
 #   Secret    tintype-backup   TINTYPE_BACKUP_PLACE, the AWS_ variables, and TINTYPE_TOKEN on a private chain

@@ -1,4 +1,4 @@
-"""Measures the figures of docs/benchmarks.md. Prints a Markdown table for each scenario.
+"""Measures the figures of docs/reference/benchmarks.md. Prints a Markdown table for each scenario.
 
 Needs Linux, and root or user namespaces.
 """
@@ -88,7 +88,7 @@ def parser() -> argparse.ArgumentParser:
     add("--seconds", type=count, metavar="S", help=f"length of a load [default: {SECONDS}, or as the scenario says]")
     add("--sizes", type=counts, metavar="N,N", help="entries or accounts; a scenario with one takes the largest")
     add("--json", action="store_true", help="print a line of JSON for each scenario, with the figures of all runs")
-    add("--write", action="store_true", help="also write the tables into docs/benchmarks.md")
+    add("--write", action="store_true", help="also write the tables into docs/reference/benchmarks.md")
     add = made.add_argument_group("options of `release`, whose chains have at most --sizes accounts").add_argument
     add("--rows", type=rows, metavar="ROW,ROW", help=f"some of {', '.join(WITH_ROWS['release'])} [default: all]")
     add("--alone", action="store_true", help=f"do not compare with {LAST_RELEASE}")

@@ -1,6 +1,6 @@
 """Compares four validators of an installed CometBFT with four of Tintype.
 
-docs/benchmarks.md lists how their work differs. CometBFT runs with the fastest settings
+docs/reference/benchmarks.md lists how their work differs. CometBFT runs with the fastest settings
 that we found, under the load of its own tool.
 """
 

@@ -1,4 +1,4 @@
-"""Writes tables into docs/benchmarks.md, and records where each was measured.
+"""Writes tables into docs/reference/benchmarks.md, and records where each was measured.
 
 The head of the page names the date, commit and machine of the table `release`. The caption of
 another table names its own only if the commit or the machine differs.
@@ -11,7 +11,7 @@ from pathlib import Path
 from harness.hosts import checked
 from harness.program import ROOT
 
-PATH = ROOT / "docs/benchmarks.md"
+PATH = ROOT / "docs/reference/benchmarks.md"
 HEAD, MAIN_TABLE = "page", "release"
 CAPTION = re.compile(r"^(`just benchmark [^`\n]*`\.)(?: (Measured on .*))?$", re.MULTILINE)
 

@@ -35,7 +35,7 @@ MEMO = "März, 5 €"
 
 def queries_of_the_manual():
     """The first sorts all accounts, and the others search."""
-    return re.findall(r"^SELECT[^;]*", (ROOT / "docs/mirror.md").read_text(), re.MULTILINE)
+    return re.findall(r"^SELECT[^;]*", (ROOT / "docs/guide/books.md").read_text(), re.MULTILINE)
 
 
 class Contents(Books):

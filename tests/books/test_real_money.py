@@ -1,10 +1,10 @@
-"""The recipe for real money in docs/books.md gives the balances that the page states."""
+"""The recipe for real money in docs/guide/books.md gives the balances that the page states."""
 
 from bookkeeping import Books
 from harness.program import text_of
 from harness.runbooks import Section
 
-RECIPE = Section("books.md#balances-that-stand-for-real-money")
+RECIPE = Section("guide/books.md#balances-that-stand-for-real-money")
 NO_DEPOSITS = RECIPE.command("tintype tx parameter entry_deposit")
 PAY_IN = RECIPE.command("tintype tx transfer treasury customer")
 WITHDRAW = RECIPE.command("tintype tx transfer customer treasury")

@@ -155,7 +155,7 @@ class Device(Books):
         program, folder = self.program, self.program.folder
         program.start_testnet("--validators 1 --protocol 10")
         manual = re.search(
-            r"(?s)```sh\nexport [^\n]*SOFTHSM2_CONF[^\n]*\n(.*?)```", (ROOT / "docs/keys.md").read_text()
+            r"(?s)```sh\nexport [^\n]*SOFTHSM2_CONF[^\n]*\n(.*?)```", (ROOT / "docs/guide/securing.md").read_text()
         )[1]
         program.env |= {"SOFTHSM2_CONF": str(folder / "hsm.conf"), "TINTYPE_PASSPHRASE_FILE": str(folder / "pin")}
         subprocess.run(

@@ -1,4 +1,4 @@
-"""Runs nginx on loopback before a node, with the configuration that docs/proxies.md shows."""
+"""Runs nginx on loopback before a node, with the configuration that docs/guide/deploying.md shows."""
 
 import os
 import re
@@ -50,14 +50,14 @@ def folder_of(program: Program) -> Path:
 
 def documented_site(port: int, node: str, folder: Path, locations: str) -> str:
     """The text of the manual, with the test's port, node and files, and with further locations."""
-    (site,) = re.findall(r"```nginx\n(.*?)```", (ROOT / "docs/proxies.md").read_text(), re.DOTALL)
+    (site,) = re.findall(r"```nginx\n(.*?)```", (ROOT / "docs/guide/deploying.md").read_text(), re.DOTALL)
     for old, new in {
         "listen 443": f"listen 127.0.0.1:{port}",
         "http://127.0.0.1:26001": node,
         "/etc/nginx/tls": str(folder),
         "location /tintype/": f"{locations}\nlocation /tintype/",
     }.items():
-        assert old in site, f"docs/proxies.md lacks {old}"
+        assert old in site, f"docs/guide/deploying.md lacks {old}"
         site = site.replace(old, new)
     return str(site)
 

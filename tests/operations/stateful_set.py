@@ -1,4 +1,4 @@
-"""The pods of node/deploy/kubernetes.yaml, set up as docs/deploying.md says."""
+"""The pods of node/deploy/kubernetes.yaml, set up as docs/guide/deploying.md says."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager

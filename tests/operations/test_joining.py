@@ -12,10 +12,10 @@ from harness.runbooks import NODE_FOLDER, Operator, Section, hand_over, printed
 from year_access import CLOSED_PATHS, Vault
 
 NAMES = ("paris", "rome", "oslo", "bern")
-GENESIS = Section("nodes.md#2-make-the-genesis")
-CHECK = Section("nodes.md#4-check-the-network")
-JOIN = Section("nodes.md#a-node-that-joins-later")
-ROTATE = Section("validators.md#rotate-a-key")
+GENESIS = Section("guide/nodes.md#2-make-the-genesis")
+CHECK = Section("guide/nodes.md#4-check-the-network")
+JOIN = Section("guide/nodes.md#a-node-that-joins-later")
+ROTATE = Section("guide/validators.md#rotate-a-key")
 
 
 def folder(operator):
@@ -30,7 +30,7 @@ class Joining(unittest.TestCase):
     def setUp(self):
         self.addCleanup((cleanup := ExitStack()).close)
         *hosts, vault = cleanup.enter_context(network([*NAMES, "lima", "stranger", "vault"]))
-        profile = Section("nodes.md#nodes-on-separate-hosts").command("export")
+        profile = Section("guide/nodes.md#nodes-on-separate-hosts").command("export")
         *self.four, self.lima, self.stranger = everybody = [Operator(host.name, host, profile) for host in hosts]
         self.paris, self.rome, self.oslo, self.bern = self.four
         self.vault, self.commands = Vault(vault), 0
@@ -42,12 +42,12 @@ class Joining(unittest.TestCase):
             return operator.do(line)
 
         for one in self.four:
-            do(one, Section("nodes.md#1-create-the-nodes").command("tintype init", {"paris": one.name}))
+            do(one, Section("guide/nodes.md#1-create-the-nodes").command("tintype init", {"paris": one.name}))
         for one in self.four[1:]:
             hand_over(one, f"{one.name}.json", self.paris, f"{one.name}.json")
         changes = {"ADDRESS": printed("address", do(self.paris, GENESIS.command("tintype keys add")))}
         changes["--private"] = "--private --snapshot-interval 10"
-        do(self.paris, Section("private-networks.md#start-a-private-chain").command("tintype genesis", changes))
+        do(self.paris, Section("guide/securing.md#start-a-private-chain").command("tintype genesis", changes))
         for one in self.four[1:]:
             hand_over(self.paris, "genesis.json", one, "genesis.json")
         for one in self.four:
@@ -147,7 +147,7 @@ class Joining(unittest.TestCase):
 
     def test_remotes_need_no_tokens_and_a_spare_is_a_node_of_its_own(self):
         paris, pair, vault = self.paris, (self.lima, self.stranger), self.vault
-        paris.do("\n".join(Section("cli.md#remotes").script("tintype remote add")))
+        paris.do("\n".join(Section("reference/cli.md#remotes").script("tintype remote add")))
         vault.make_key()
         vault.serve(paris, [self.join(one) for one in pair])
         for one in pair:

@@ -195,7 +195,7 @@ class Pruned(Auditor):
 
 class Restored(Auditor):
     def follow_manual(self, heading: str, **words: str) -> None:
-        section = (ROOT / "docs/verifying.md").read_text().split(f"## {heading}\n")[1].split("\n#")[0]
+        section = (ROOT / "docs/guide/verifying.md").read_text().split(f"## {heading}\n")[1].split("\n#")[0]
         script = "".join(block for _, block in BLOCK.findall(section))
         for word, value in (words | {"tintype": str(self.program.binary)}).items():
             script = script.replace(word, value)

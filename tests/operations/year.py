@@ -44,10 +44,10 @@ RELEASE, OLD_PROTOCOL = "1807688", 5
 PAYOUTS = {f"{row:064x}": 1 + row % 3 for row in range(1, 71)}
 PAY = "tintype tx pay payouts.csv --label payouts --yes"
 
-UPGRADE = Section("upgrading.md#the-procedure")
-CLOSE = Section("private-networks.md#close-a-running-chain")
-MOVE_KEY = Section("keys.md#move-a-validators-key-to-a-signer")
-LEAK = Section("keys.md#replace-a-leaked-key")
+UPGRADE = Section("guide/upgrading.md#the-procedure")
+CLOSE = Section("guide/securing.md#close-a-running-chain")
+MOVE_KEY = Section("guide/securing.md#move-a-validators-key-to-a-signer")
+LEAK = Section("guide/securing.md#replace-a-leaked-key")
 
 
 class Year(Consortium):
@@ -55,7 +55,7 @@ class Year(Consortium):
 
     def set_up(self) -> None:
         """Set up four hosts"""
-        paris, make = self.members[0], Section("nodes.md#2-make-the-genesis")
+        paris, make = self.members[0], Section("guide/nodes.md#2-make-the-genesis")
         self.keys = self.init(self.members, is_old=bool(self.old_program))
         for member in self.members[1:]:
             hand_over(member, f"{member.name}.json", paris, f"{member.name}.json")
@@ -67,7 +67,7 @@ class Year(Consortium):
         line = make.command("tintype genesis", {"ADDRESS": treasury})
         if self.is_private:
             changes = {"ADDRESS": treasury}
-            line = Section("private-networks.md#start-a-private-chain").command("tintype genesis", changes)
+            line = Section("guide/securing.md#start-a-private-chain").command("tintype genesis", changes)
         paris.do(" ".join([line, *options]))
         for operator in (*self.members[1:], self.office):
             hand_over(paris, "genesis.json", operator, "genesis.json")
@@ -96,7 +96,7 @@ class Year(Consortium):
 
     def replace_programs(self) -> None:
         """Restart the hosts one by one, with the new program and a limit for the disk"""
-        [shown] = Section("disk.md#pruning").blocks("toml")
+        [shown] = Section("guide/resources.md#pruning").blocks("toml")
         limits = replaced(shown, {"1_000_000": str(KEEP_BLOCKS)})
         for member in self.members:
             file = member.host.folder / NODE_FOLDER / "tintype.toml"
@@ -240,7 +240,7 @@ class Year(Consortium):
     def forget_the_old_keys(self) -> None:
         """Prune all blocks of the old keys, and verify from the genesis"""
         self.await_pruning(self.replaced_at + 1)
-        self.office.do(Section("verifying.md#verifying-the-chain").command("tintype verify chain"))
+        self.office.do(Section("guide/verifying.md#verifying-the-chain").command("tintype verify chain"))
         self.assert_validators()
         self.await_absent([])
         self.release(1)
@@ -276,7 +276,7 @@ class Year(Consortium):
             self.vault.configure(node)
         changes = {f"{name}=KEY": f"{name}={tintype.format_public_key(key)}" for name, key in self.keys.items()}
         changes |= {"tintype-2 --key old/key": "tintype"}
-        restore = Section("recovery.md#on-separate-hosts").command("tintype restore", changes)
+        restore = Section("guide/recovery.md#on-separate-hosts").command("tintype restore", changes)
         restore += "".join(f" --member {key}" for key in self.node_keys)
         for member in self.nodes():
             hand_over(office, "backups/chain-1", member, "backups/chain-1")

@@ -11,10 +11,10 @@ from harness.hosts import Host
 from harness.program import eventually
 from harness.runbooks import NODE_FOLDER, Operator, Section, hand_over, printed, replaced
 
-MEMBERS = Section("private-networks.md#members")
-TOKENS = Section("private-networks.md#tokens-for-remotes")
-HSM = Section("keys.md#a-key-in-an-hsm")
-START_SIGNER = Section("keys.md#start-the-signer")
+MEMBERS = Section("guide/securing.md#members")
+TOKENS = Section("guide/securing.md#tokens-for-remotes")
+HSM = Section("guide/securing.md#a-key-in-an-hsm")
+START_SIGNER = Section("guide/securing.md#start-the-signer")
 # The address of the signer in the manual.
 SIGNER_ADDRESS = "192.0.2.7"
 PIN = "204816"
@@ -65,12 +65,12 @@ class Vault:
         hand_over(node, f"{NODE_FOLDER}/genesis.json", operator, "genesis.json")
         operator.do(START_SIGNER.command("cp"))
         changes = {SIGNER_ADDRESS: operator.host.address, "NODE_KEY,SPARE_KEY": ",".join(node_keys)}
-        self.signer = operator.spawn(Section("keys.md#a-spare-node").command("tintype signer", changes), "signer")
+        self.signer = operator.spawn(Section("guide/securing.md#a-spare-node").command("tintype signer", changes), "signer")
 
     def connect(self, node: Operator) -> None:
         grant(node, "vault", "send", self.operator)
         changes = {"http://192.0.2.1:26001": node.url, "paris": node.name}
-        self.operator.do(Section("keys.md#approvals").command("tintype remote add", changes))
+        self.operator.do(Section("guide/securing.md#approvals").command("tintype remote add", changes))
 
 
 class Stranger:
@@ -91,14 +91,14 @@ class Stranger:
         hand_over(nodes[0], f"{NODE_FOLDER}/genesis.json", operator, "genesis.json")
         self.first_height = json.loads((folder / "genesis.json").read_text()).get("continues", {"height": 0})["height"]
         changes = {"192.0.2.1:26000,192.0.2.2:26000": ",".join(f"{node.host.address}:26000" for node in nodes)}
-        line = Section("nodes.md#a-node-that-joins-later").command("tintype init", changes)
+        line = Section("guide/nodes.md#a-node-that-joins-later").command("tintype init", changes)
         self.key = printed("public key", operator.do(line))
         operator.start()
 
     def keep_removed_token(self, issuer: Operator) -> None:
         self.token = grant(issuer, "shop", "admin")
         assert self.operator.host.get(f"{issuer.url}/v1/status", self.token)[0] == HTTPStatus.OK
-        issuer.do(Section("private-networks.md#tokens").command("tintype token remove"))
+        issuer.do(Section("guide/securing.md#tokens").command("tintype token remove"))
 
     def status(self) -> Any:
         return json.loads(self.operator.host.get("http://127.0.0.1:26001/v1/status")[1])

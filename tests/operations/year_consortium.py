@@ -32,11 +32,11 @@ MONITORING = ROOT / "node/deploy/monitoring"
 PROMETHEUS = "127.0.0.1:9090"
 PRICES = (70, 400)
 
-INIT = Section("nodes.md#1-create-the-nodes")
-CHECK = Section("nodes.md#4-check-the-network")
-NO_NODE = Section("nodes.md#a-machine-without-a-node")
-BACKUP = Section("recovery.md#run-a-backup")
-ROTATE = Section("validators.md#rotate-a-key")
+INIT = Section("guide/nodes.md#1-create-the-nodes")
+CHECK = Section("guide/nodes.md#4-check-the-network")
+NO_NODE = Section("guide/nodes.md#a-machine-without-a-node")
+BACKUP = Section("guide/recovery.md#run-a-backup")
+ROTATE = Section("guide/validators.md#rotate-a-key")
 
 
 def on_each(members: Iterable[Operator], action: Callable[[Operator], T]) -> list[T]:
@@ -60,7 +60,7 @@ class Consortium:
         self, hosts: list[Host], program: Path, old_program: Path | None, is_private: bool, cleanup: ExitStack
     ) -> None:
         self.program, self.old_program, self.is_private, self.cleanup = program, old_program, is_private, cleanup
-        profile = Section("nodes.md#nodes-on-separate-hosts").command("export")
+        profile = Section("guide/nodes.md#nodes-on-separate-hosts").command("export")
         self.members = [Operator(name, host, profile) for name, host in zip(NAMES, hosts[:4], strict=True)]
         self.office = Operator("office", hosts[4], NO_NODE.command("export"))
         self.heirs = [Operator(name, host, profile) for name, host in zip(NAMES, hosts[5:9], strict=True)]
@@ -117,7 +117,7 @@ class Consortium:
         for issuer in self.members:
             for holder in (*self.members, self.office):
                 grant(issuer, holder.name, "send", holder)
-        lines = Section("cli.md#remotes").script("tintype remote add")
+        lines = Section("reference/cli.md#remotes").script("tintype remote add")
         script = "\n".join(map(self.with_token, lines))
         on_each(self.members, lambda member: member.do(script))
         chain = tintype.Genesis.load(self.office.host.folder / "genesis.json").chain_id
@@ -160,7 +160,7 @@ class Consortium:
         assert (seller["balance"], seller["verified"], released["verified"]) == (sum(PRICES[:deal]), True, True), seller
 
     def start_prometheus(self) -> None:
-        manual, folder = Section("private-networks.md#prometheus"), self.office.host.folder
+        manual, folder = Section("guide/securing.md#prometheus"), self.office.host.folder
         changes = {"15s": "1s", "alerts.yml": json.dumps(str(MONITORING / "alerts.yml"))}
         config = replaced((MONITORING / "prometheus.yml").read_text(), changes)
         heading, entry = manual.blocks("yaml")[0].split("\n", 1)

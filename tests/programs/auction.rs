@@ -1,4 +1,4 @@
-//! An auction, written from docs/programs.md. `test_auction.py` builds it in a new project.
+//! An auction, written from docs/guide/programs.md. `test_auction.py` builds it in a new project.
 
 use serde::{Deserialize, Serialize};
 use tintype_sdk::{

@@ -1,4 +1,4 @@
-"""Every command that reads an archive holds it to the rules of docs/formats-snapshot.md."""
+"""Every command that reads an archive holds it to the rules of docs/internals/formats-snapshot.md."""
 
 import re
 import zlib

@@ -191,7 +191,7 @@ class Replaced(Scene):
         )
         start = unit["ExecStart"].replace("/var/lib", "lib").removeprefix("/usr/bin/tintype ")
         start = start.removesuffix(" $TINTYPE_OPTIONS")
-        for line in Section("recovery.md#on-separate-hosts").script("sudo mv"):
+        for line in Section("guide/recovery.md#on-separate-hosts").script("sudo mv"):
             line = re.sub(r"^sudo (-u tintype )?|-o tintype -g tintype ", "", line).replace("/var/lib", "lib")
             if line.startswith("tintype "):
                 line = line.replace(" OTHER_SOURCES", "")

@@ -7,8 +7,8 @@ import unittest
 from harness.program import binary, eventually, request, sandbox, stop, text_of
 from harness.runbooks import Section
 
-SENTRIES = Section("deploying.md#validators-behind-sentries")
-API_NODES = Section("deploying.md#api-nodes")
+SENTRIES = Section("guide/deploying.md#validators-behind-sentries")
+API_NODES = Section("guide/deploying.md#api-nodes")
 VALIDATORS = ("paris", "rome", "oslo", "bern")
 
 

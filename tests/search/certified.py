@@ -1,6 +1,6 @@
 """The certified blocks, and the model's state after each of them.
 
-The blocks come from the nodes' logs, read as docs/formats.md describes them. So they do not depend
+The blocks come from the nodes' logs, read as docs/internals/formats.md describes them. So they do not depend
 on the API under test, and include what a node wrote just before it was killed.
 """
 

@@ -1,4 +1,4 @@
-"""The rules of protocols 5 to 11, as docs/formats-recovery.md and docs/programs.md give them.
+"""The rules of protocols 5 to 11, as docs/internals/formats-recovery.md and docs/guide/programs.md give them.
 
 It knows one program, `vault/`. The only figure that it takes from the product is a call's fuel.
 """

@@ -1,4 +1,4 @@
-"""What the search holds the product to. docs/reliability.md explains each promise."""
+"""What the search holds the product to. docs/internals/reliability.md explains each promise."""
 
 from enum import Enum
 

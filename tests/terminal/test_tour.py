@@ -7,11 +7,11 @@ from harness.pages import paste, pasted_blocks
 from harness.program import ROOT, binary, sandbox, text_of
 from harness.samples import outdated
 
-PAGES = ("README.md", "docs/tour.md", "docs/books.md")
+PAGES = ("README.md", "docs/guide/testnet.md", "docs/guide/books.md")
 SHELLS = ("bash", "zsh")
 # What the text of a page says that its commands print.
 RESULTS = {
-    "docs/tour.md": (
+    "docs/guide/testnet.md": (
         "the chain is stalled",
         "differs from the certified state",
         "1 from node3",

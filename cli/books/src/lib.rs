@@ -1,4 +1,4 @@
-//! Files into a chain, and a chain into SQL. `docs/books.md` is the manual.
+//! Files into a chain, and a chain into SQL. `docs/guide/books.md` is the manual.
 //!
 //! **Internal.** This API can change in any release. Apps use `tintype-client`.
 //!

@@ -173,7 +173,7 @@ pub fn program_failure(error: &ProgramError, fuel: u64) -> Error {
     let help = match error.kind.as_str() {
         "refused" => "this is the program's own message; all of the transaction was undone",
         "out_of_fuel" => "do less in one transaction",
-        "limit" => "docs/programs.md lists the limits",
+        "limit" => "docs/reference/programs.md lists the limits",
         "not_found" => "check the names; `tintype program show NAME` lists the methods",
         "invalid_code" => "build it with `tintype program build`",
         "not_the_owner" => {

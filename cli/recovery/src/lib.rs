@@ -1,4 +1,4 @@
-//! Backups and recovery, as a library. `docs/recovery.md` is the runbook.
+//! Backups and recovery, as a library. `docs/guide/recovery.md` is the runbook.
 //!
 //! **Internal.** This API can change in any release. Apps use `tintype-client`.
 //!

@@ -198,7 +198,7 @@ pub(super) fn check_headers(name: &str, headers: &HeaderPath) -> Result {
     Ok(())
 }
 
-/// Holds the sections after the picture to the rules of `docs/formats-snapshot.md`.
+/// Holds the sections after the picture to the rules of `docs/internals/formats-snapshot.md`.
 struct SectionReader<'a> {
     name: &'a str,
     read: Supplement,

@@ -7,8 +7,7 @@ use std::path::Path;
 
 /// Reads a module, and checks it as the chain will.
 pub(crate) fn read_code(file: &Path) -> Result<(Vec<u8>, Compiled)> {
-    let help =
-        "give the file that `tintype program build` names; docs/programs.md lists the limits";
+    let help = "give the file that `tintype program build` names; docs/reference/programs.md lists the limits";
     if file.is_dir() {
         return Err(Failure::usage(format!("{} is a folder", file.display())).help(help));
     }

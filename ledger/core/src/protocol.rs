@@ -152,7 +152,7 @@ pub const OLDEST: u32 = RULES[0].version;
 /// The highest version that this program can execute. New chains begin with it.
 pub const NEWEST: u32 = RULES[RULES.len() - 1].version;
 /// Versions from this one on may break what clients rely on, so a client refuses those that it does
-/// not know. `docs/formats.md` lists what all lower versions keep, under "Newer versions".
+/// not know. `docs/internals/formats.md` lists what all lower versions keep, under "Newer versions".
 pub const FIRST_BREAKING: u32 = 1000;
 
 /// Under version 10, a block runs no further operation of a user once it has read this many pieces

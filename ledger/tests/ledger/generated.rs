@@ -75,7 +75,7 @@ fn the_state_equals_that_of_records_written_one_by_one() {
     }
 }
 
-/// The expected values come from a Python program that was written from `docs/formats.md` alone.
+/// The expected values come from a Python program that was written from `docs/internals/formats.md` alone.
 #[test]
 fn keys_values_and_roots_are_pinned() {
     let generated = Generated::of(1_000);

@@ -212,7 +212,7 @@ fn older_protocols_and_other_spellings_are_inadmissible() {
     }
 }
 
-/// The layouts in docs/formats.md.
+/// The layouts in docs/internals/formats.md.
 #[test]
 fn the_operation_and_the_records_keep_their_bytes() {
     let change = replacing(4, 9, "bern");

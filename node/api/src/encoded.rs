@@ -15,7 +15,7 @@ const PAGE_BLOCKS_MAX: u64 = 256;
 #[utoipa::path(get, path = types::paths::LOG, tag = "chain", summary = "Download blocks from a height on",
     params(("height" = u64, Path, description = "Height of the first block")),
     responses(
-        (status = 200, description = "An encoded list of committed blocks, empty if there is none yet: see docs/formats.md", body = types::Bytes, content_type = "application/octet-stream"),
+        (status = 200, description = "An encoded list of committed blocks, empty if there is none yet: see docs/internals/formats.md", body = types::Bytes, content_type = "application/octet-stream"),
         (status = "4XX", description = "The request is invalid, or the node no longer keeps the block", body = types::ErrorDocument),
     ))]
 pub(super) fn blocks(node: &dyn NodeView, call: &Call) -> Result<Vec<u8>, ApiError> {

@@ -47,7 +47,7 @@ pub(super) fn show(node: &dyn NodeView, call: &Call) -> ApiResult<types::Snapsho
         ("id" = String, Path, description = "Hash of the chunk, from the manifest", pattern = "^(0[xX])?[0-9a-fA-F]{64}$"),
     ),
     responses(
-        (status = 200, description = "The encoded chunk: see docs/formats-snapshot.md", body = types::Bytes,
+        (status = 200, description = "The encoded chunk: see docs/internals/formats-snapshot.md", body = types::Bytes,
             content_type = "application/octet-stream"),
         (status = "4XX", description = "The request is invalid, or the snapshot was not found", body = types::ErrorDocument),
     ))]

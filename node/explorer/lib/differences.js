@@ -16,7 +16,7 @@ import { withToken } from '../network/page-client.js';
 const parts = list(struct({ bits: place, length: u16, hash: place, entries: u64, bytes: u64 }));
 const steps = list(struct({ bit: u16, sibling: struct({ hash: place, entries: u64, bytes: u64 }) }));
 const leaf = struct({ place, key: bytes, value_length: u32, value_hash: place });
-/** Entries with their proof (docs/formats.md, "Range proof"). `after` is the next entry of the state. */
+/** Entries with their proof (docs/internals/formats.md, "Range proof"). `after` is the next entry of the state. */
 const range = struct({
   left: steps,
   before: option(leaf),

@@ -1,4 +1,4 @@
-// Pictures: which transactions waited where in the whole network (docs/pictures.md).
+// Pictures: which transactions waited where in the whole network (docs/internals/pictures.md).
 
 import { decode } from '../../clients/javascript/src/codec.js';
 import { invalid } from '../../clients/javascript/src/error.js';

@@ -9,7 +9,7 @@ import { size } from '../lib/text.js';
 import { history } from './history.js';
 import { card, facts, hash, heading, source } from './parts.js';
 
-/** The bytes of the code in one record (docs/formats-programs.md). */
+/** The bytes of the code in one record (docs/internals/formats-programs.md). */
 const PART_BYTES = 64 * 1024;
 
 /** A page over plain HTTP cannot hash, and shows only the space. @type {typeof isProgram} */

@@ -10,7 +10,7 @@ import { count, counted, short } from '../lib/text.js';
 import { askNode, survey } from '../network/survey.js';
 import { card, facts, nodeLink, nodeLinks } from './parts.js';
 
-/** docs/formats-snapshot.md, "Manifest". */
+/** docs/internals/formats-snapshot.md, "Manifest". */
 const manifest = struct({
   format: fixed(1),
   block: lightBlock,

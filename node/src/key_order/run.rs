@@ -1,4 +1,4 @@
-//! A run: a sorted file of keys that never changes. `docs/formats-snapshot.md` has its bytes.
+//! A run: a sorted file of keys that never changes. `docs/internals/formats-snapshot.md` has its bytes.
 
 use ledger::store::frames::{checksum, damaged};
 use std::{

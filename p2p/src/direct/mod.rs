@@ -2,7 +2,7 @@
 //!
 //! Each side of a connection opens one stream, and keeps it. Besides messages it carries
 //! *greetings*, of which only the last one counts and is never dropped. A peer without these streams
-//! is reached by gossip alone. `docs/formats.md` has the frames.
+//! is reached by gossip alone. `docs/internals/formats.md` has the frames.
 //!
 //! A stream also carries [`Bulk`] data. This module joins the pieces of an envelope, and answers
 //! probes. The node decides how much to send.

@@ -1,4 +1,4 @@
-//! Tests of requests and answers: their encoding as in `docs/formats.md`, and the limits that their types do not
+//! Tests of requests and answers: their encoding as in `docs/internals/formats.md`, and the limits that their types do not
 //! enforce.
 
 use super::*;
@@ -39,7 +39,7 @@ fn the_wire_format_stays() {
     );
 }
 
-/// All requests in the order of their numbers, field by field as in `docs/formats.md`.
+/// All requests in the order of their numbers, field by field as in `docs/internals/formats.md`.
 #[test]
 fn every_request_keeps_its_number_and_fields() {
     let (at, height) = (Height(258), format!("{:016x}", 258));
@@ -92,7 +92,7 @@ fn every_request_keeps_its_number_and_fields() {
     }
 }
 
-/// All answers in the order of their numbers, field by field as in `docs/formats.md`.
+/// All answers in the order of their numbers, field by field as in `docs/internals/formats.md`.
 #[test]
 fn every_response_keeps_its_number_and_fields() {
     let (at, height) = (Height(258), format!("{:016x}", 258));

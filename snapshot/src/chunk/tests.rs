@@ -153,7 +153,7 @@ fn other_subtrees_forms_and_totals_are_rejected() {
     assert!(matches!(error, ChunkError::NotAsListed { .. }), "{error}");
 }
 
-/// The format as `docs/formats-snapshot.md` draws it. A change here is a new form.
+/// The format as `docs/internals/formats-snapshot.md` draws it. A change here is a new form.
 #[test]
 fn the_format_is_pinned() {
     let tree = tree_of(&[b"value".to_vec()]);

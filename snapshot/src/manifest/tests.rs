@@ -159,7 +159,7 @@ fn a_state_must_match_its_header() {
     assert!(matches!(error, ManifestError::WrongRoot { .. }), "{error}");
 }
 
-/// The format as `docs/formats-snapshot.md` draws it. A change here is a new format.
+/// The format as `docs/internals/formats-snapshot.md` draws it. A change here is a new format.
 #[test]
 fn the_format_is_pinned() {
     let manifest = manifest(&tree(300, 1), 7);

@@ -1,6 +1,6 @@
 //! Simulates a network of replicas in one thread.
 //!
-//! Everything follows from a seed, so each failure can be replayed. `docs/reliability.md` lists the
+//! Everything follows from a seed, so each failure can be replayed. `docs/internals/reliability.md` lists the
 //! faults and the checks.
 //!
 //! - The world: `world` has the settings, `topology` the links, `swarm` chooses them from a seed, `findings` runs many.

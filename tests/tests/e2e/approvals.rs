@@ -164,7 +164,7 @@ fn slips_are_refused([.., operator]: &[Operator<'_>; 4]) {
     }
 }
 
-/// Follows docs/validators.md. Returns the new key.
+/// Follows docs/guide/validators.md. Returns the new key.
 fn replace_key(operators: &[Operator<'_>; 4], n: usize) -> String {
     let (owner, net) = (&operators[n], operators[n].0);
     let [first, second, third] = [1, 2, 3].map(|step| &operators[(n + step) % 4]);

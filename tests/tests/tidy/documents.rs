@@ -98,9 +98,9 @@ fn names_in_the_documents_exist() {
     };
     let mut breaches = Vec::new();
     for name in [
-        "docs/architecture.md",
-        "docs/attacks.md",
-        "docs/reliability.md",
+        "docs/internals/architecture.md",
+        "docs/internals/attacks.md",
+        "docs/internals/reliability.md",
     ] {
         let text = fs::read_to_string(root().join(name)).unwrap();
         for (number, line) in prose(&text) {

@@ -1,4 +1,4 @@
-//! Holds `docs/errors.md` against the places where the Rust source constructs errors.
+//! Holds `docs/reference/errors.md` against the places where the Rust source constructs errors.
 
 use crate::files::{File, assert_none, root, rust};
 use std::{
@@ -59,7 +59,7 @@ fn codes(file: &File) -> Vec<(String, Option<u8>)> {
 
 /// The codes in the first column of the page's tables, with the exit codes of the second.
 fn documented() -> BTreeMap<String, BTreeSet<u8>> {
-    let page = fs::read_to_string(root().join("docs/errors.md")).unwrap();
+    let page = fs::read_to_string(root().join("docs/reference/errors.md")).unwrap();
     let mut found = BTreeMap::new();
     for row in page.lines().filter(|line| line.starts_with("| `")) {
         let cells: Vec<&str> = row.split('|').map(str::trim).collect();
@@ -91,5 +91,5 @@ fn every_error_code_is_listed_with_its_exit_codes_and_no_other() {
         }
     }
     breaches.extend(unused.iter().map(|code| format!("no source has `{code}`")));
-    assert_none("differences from docs/errors.md", &breaches);
+    assert_none("differences from docs/reference/errors.md", &breaches);
 }

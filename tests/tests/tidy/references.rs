@@ -110,20 +110,20 @@ fn the_reference_of_commands_matches_the_help() {
     page += &format!("{}\n\n", links.join(" · "));
     describe(&mut page, &program, None, &mut BTreeMap::new());
     let page = format!("{}\n", page.trim_end());
-    let path = root().join("docs/commands.md");
+    let path = root().join("docs/reference/commands.md");
     if std::env::var_os("TINTYPE_WRITE_DOCS").is_some() {
         fs::write(&path, &page).unwrap();
     }
     assert!(
         fs::read_to_string(path).unwrap() == page,
-        "docs/commands.md differs from the help: run `just references`"
+        "docs/reference/commands.md differs from the help: run `just references`"
     );
 }
 
-/// The names in the tables of one section of `docs/configuration.md`, with their defaults. A
+/// The names in the tables of one section of `docs/reference/configuration.md`, with their defaults. A
 /// default that is no code span, such as "none", is null.
 fn documented_defaults(heading: &str) -> BTreeMap<String, Value> {
-    let page = fs::read_to_string(root().join("docs/configuration.md")).unwrap();
+    let page = fs::read_to_string(root().join("docs/reference/configuration.md")).unwrap();
     let section = page.split("\n## ").find(|s| s.starts_with(heading));
     let rows = section.unwrap().lines().filter(|l| l.starts_with("| `"));
     rows.map(|row| {

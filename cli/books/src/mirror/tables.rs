@@ -1,4 +1,4 @@
-//! The tables of a mirror. `docs/mirror.md` describes them for users.
+//! The tables of a mirror. `docs/reference/mirror.md` describes them for users.
 
 use ledger::hash::Hash;
 use std::fmt::{self, Display};

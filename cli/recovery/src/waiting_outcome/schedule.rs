@@ -1,4 +1,4 @@
-//! Chooses the order in which waiting transactions run. `docs/formats-recovery.md` defines it.
+//! Chooses the order in which waiting transactions run. `docs/internals/formats-recovery.md` defines it.
 //!
 //! The old chain would have run them in the order of their arrival. A source that shows this order
 //! gives a *lane*, in which no transaction overtakes an admissible one. Apart from that and from

@@ -3,7 +3,7 @@
 //! A snapshot has the state after a block. A picture adds what was under way at that moment. When a node has committed the block of a
 //! snapshot height, it reports the transactions that wait with it and that were accepted before that block ([`WaitingReport`]).
 //! Proposers put the reports into the next blocks, and the state keeps the ids of the reports ([`Pictures`]). So all nodes agree on the
-//! same picture, and the state roots certify the last [`PICTURES_MAX`] of them. `docs/pictures.md` has the algorithm and its proof.
+//! same picture, and the state roots certify the last [`PICTURES_MAX`] of them. `docs/internals/pictures.md` has the algorithm and its proof.
 //!
 //! # Trust
 //! A node can lie in its own report, but not in those of others. Each validator has its turns as a proposer while a picture is open, so

@@ -1,4 +1,4 @@
-//! Encodes and decodes the two headers of record files. `docs/formats.md` describes the bytes.
+//! Encodes and decodes the two headers of record files. `docs/internals/formats.md` describes the bytes.
 
 use super::Result;
 use super::error::{IoContext, StoreError};

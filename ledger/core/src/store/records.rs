@@ -1,6 +1,6 @@
 //! Record files: append-only files of checksummed records. The segments of the block log and the WAL are record files.
 //!
-//! `docs/formats.md` describes the bytes. In short: a file header, followed by records, each with a header of 36 bytes and a
+//! `docs/internals/formats.md` describes the bytes. In short: a file header, followed by records, each with a header of 36 bytes and a
 //! payload. Integers are big-endian and have a fixed width.
 //!
 //! # Torn tails and damage

@@ -1,4 +1,4 @@
-//! Tests that pin the formats of `docs/formats.md` with fixed seeds. Each test builds the bytes field by field as the document
+//! Tests that pin the formats of `docs/internals/formats.md` with fixed seeds. Each test builds the bytes field by field as the document
 //! describes them, and compares the hashes with literals. A Python program computed these from the document alone (except the
 //! hash of the genesis file's text).
 //!
@@ -27,7 +27,7 @@ fn assert_pinned(what: &str, found: impl Display, expected: impl Display) {
     assert_eq!(
         found.to_string(),
         expected.to_string(),
-        "the format of {what} has changed: see docs/formats.md and the head of this file"
+        "the format of {what} has changed: see docs/internals/formats.md and the head of this file"
     );
 }
 

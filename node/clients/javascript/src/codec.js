@@ -1,4 +1,4 @@
-// The canonical encoding of everything that is hashed, signed or sent (docs/formats.md). A codec writes and reads values of one type.
+// The canonical encoding of everything that is hashed, signed or sent (docs/internals/formats.md). A codec writes and reads values of one type.
 
 import { invalid, TintypeError } from './error.js';
 import { fromText, hex, toText } from './hex.js';

@@ -1,4 +1,4 @@
-// The encodings of the chain's objects (docs/formats.md). The objects have the same fields as in the JSON of the nodes.
+// The encodings of the chain's objects (docs/internals/formats.md). The objects have the same fields as in the JSON of the nodes.
 
 import { amount, bool, bytes, chosen, fixed, hash, list, oneOf, option, struct, text, u32, u64 } from './codec.js';
 import { toHex, toText } from './hex.js';

@@ -1,4 +1,4 @@
-// The state at height 0, which has no block and follows from the genesis (docs/formats.md, "Genesis").
+// The state at height 0, which has no block and follows from the genesis (docs/internals/formats.md, "Genesis").
 
 import { bool, hash as id, list, struct, u64 } from './codec.js';
 import { stateKey } from './formats.js';

@@ -1,4 +1,4 @@
-// SHA-256 with a tag for each purpose (docs/formats.md, "Hashes").
+// SHA-256 with a tag for each purpose (docs/internals/formats.md, "Hashes").
 
 import { TintypeError } from './error.js';
 import { fromBytes, fromText, toBytes } from './hex.js';

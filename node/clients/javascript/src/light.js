@@ -1,4 +1,4 @@
-// A light client: verifies headers from a genesis or a trusted block on, and follows changes of the validators (docs/formats.md, "Light
+// A light client: verifies headers from a genesis or a trusted block on, and follows changes of the validators (docs/internals/formats.md, "Light
 // block").
 
 import { amount, hash as id, list, normalize, option, struct, text, u32, u64 } from './codec.js';
@@ -25,7 +25,7 @@ import { isValidSignature } from './keys.js';
  *   baseHeight?: number, continues?: { height: number, block: string } }} Trusted
  */
 
-/** The versions of the chain protocol that this library verifies. They share all encodings (docs/formats.md, "Newer versions"). */
+/** The versions of the chain protocol that this library verifies. They share all encodings (docs/internals/formats.md, "Newer versions"). */
 const PROTOCOL_VERSION_MIN = 5;
 const PROTOCOL_VERSION_MAX = 999;
 

@@ -2,7 +2,7 @@
 //
 // In a block, operations on programs, keys and owners, references, memos, salts and newer approvals are
 // puts without a space. A failed program has the outcome of an unsound change, and a used reference
-// that of a repeated approval (docs/formats-programs.md). Only this file knows that.
+// that of a repeated approval (docs/internals/formats-programs.md). Only this file knows that.
 
 import * as codec from './codec.js';
 import { operation as operationCodec, withText } from './formats.js';

@@ -1,4 +1,4 @@
-// The state's entry about pictures, and the reports that they consist of (docs/pictures.md).
+// The state's entry about pictures, and the reports that they consist of (docs/internals/pictures.md).
 
 import { fixed, hash as id, struct, u32, u64 } from './codec.js';
 import { picture, report } from './formats.js';

@@ -1,4 +1,4 @@
-// The operations on programs, and their receipts (docs/formats-programs.md).
+// The operations on programs, and their receipts (docs/internals/formats-programs.md).
 
 import { invalid, TintypeError } from './error.js';
 import { hash, Tag } from './hash.js';

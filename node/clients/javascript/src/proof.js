@@ -1,4 +1,4 @@
-// Proofs of what the state contains (docs/formats.md, "State tree" to "Range proof"). Places are hex, so they sort like their bytes.
+// Proofs of what the state contains (docs/internals/formats.md, "State tree" to "Range proof"). Places are hex, so they sort like their bytes.
 
 import { bytes, decode, hash as place, list, oneOf, option, struct, u16, u32, u64 } from './codec.js';
 import { invalid } from './error.js';

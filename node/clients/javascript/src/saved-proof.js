@@ -1,4 +1,4 @@
-// Verifies a saved answer offline, like `tintype verify answer` (docs/formats.md, "Saved proof").
+// Verifies a saved answer offline, like `tintype verify answer` (docs/internals/formats.md, "Saved proof").
 //
 // The check for each kind of answer returns the fields that it has verified, decoded from the proof
 // and never copied from the file. Whatever else the file contains is reported as not proven.

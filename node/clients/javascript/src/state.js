@@ -1,4 +1,4 @@
-// Entries of the state: where they are in the tree, and what proofs say about them (docs/formats.md, "State entries and their places").
+// Entries of the state: where they are in the tree, and what proofs say about them (docs/internals/formats.md, "State entries and their places").
 
 import { decode } from './codec.js';
 import { invalid } from './error.js';

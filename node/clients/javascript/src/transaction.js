@@ -1,4 +1,4 @@
-// Signs transactions, reads them from their encoding, and finds them in blocks (docs/formats.md, "Transaction" and "Transactions root").
+// Signs transactions, reads them from their encoding, and finds them in blocks (docs/internals/formats.md, "Transaction" and "Transactions root").
 
 import { decode, hash as id, u16, u64 } from './codec.js';
 import { invalid } from './error.js';

@@ -1,4 +1,4 @@
-// Verifies a picture of the waiting transactions (docs/pictures.md). The client itself does not read pictures. This shows that its parts
+// Verifies a picture of the waiting transactions (docs/internals/pictures.md). The client itself does not read pictures. This shows that its parts
 // suffice.
 
 import { bytes, decode, list, struct } from '../src/codec.js';

@@ -1,4 +1,4 @@
-// The test vectors that every implementation shares (docs/formats.md, "Test vectors").
+// The test vectors that every implementation shares (docs/internals/formats.md, "Test vectors").
 
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';

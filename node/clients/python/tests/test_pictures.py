@@ -1,4 +1,4 @@
-"""The vectors of pictures (`docs/pictures.md`): which transactions waited in the whole network at a snapshot height.
+"""The vectors of pictures (`docs/internals/pictures.md`): which transactions waited in the whole network at a snapshot height.
 
 The client does not read pictures. This shows that its parts are enough to verify one.
 """

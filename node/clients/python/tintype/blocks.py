@@ -1,4 +1,4 @@
-"""Block headers, certificates and validators (`docs/formats.md`, from "Validator set" to "Light block").
+"""Block headers, certificates and validators (`docs/internals/formats.md`, from "Validator set" to "Light block").
 
 All functions raise `ValueError` if something is invalid.
 """
@@ -14,7 +14,7 @@ from .keys import address_of, verify
 LEAF_TAG, INNER_TAG, HEADER_TAG, VALIDATORS_TAG, IDS_TAG, VOTE_TAG = 0x14, 0x15, 0x16, 0x18, 0x19, 0x21
 PRECOMMIT = 1
 # The versions of the chain protocol that this library verifies. They share all encodings
-# (`docs/formats.md`, "Newer versions").
+# (`docs/internals/formats.md`, "Newer versions").
 PROTOCOL_VERSION_MIN = 5
 PROTOCOL_VERSION_MAX = 999
 # The newest version of which this library knows every operation.

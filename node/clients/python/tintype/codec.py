@@ -1,4 +1,4 @@
-"""The canonical encoding of everything that is signed, hashed or proven, and the hashes (`docs/formats.md`).
+"""The canonical encoding of everything that is signed, hashed or proven, and the hashes (`docs/internals/formats.md`).
 
 A format is a frozen dataclass. The types of its fields say how they are encoded:
 

@@ -1,4 +1,4 @@
-"""The entries of the state and their places in the state tree (`docs/formats.md`, "State entries and their places")."""
+"""The entries of the state and their places in the state tree (`docs/internals/formats.md`, "State entries and their places")."""
 
 from __future__ import annotations
 

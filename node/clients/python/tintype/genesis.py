@@ -1,4 +1,4 @@
-"""The genesis: the initial state of a chain, from which all else can be verified (`docs/formats.md`, "Genesis")."""
+"""The genesis: the initial state of a chain, from which all else can be verified (`docs/internals/formats.md`, "Genesis")."""
 
 from __future__ import annotations
 

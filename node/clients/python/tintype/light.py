@@ -1,4 +1,4 @@
-"""Follows the headers of a chain without trusting a node (`docs/formats.md`, "Light block").
+"""Follows the headers of a chain without trusting a node (`docs/internals/formats.md`, "Light block").
 
 Trust starts from the genesis, or from a block whose hash comes from a trusted source. A later header is verified
 directly if validators with more than 1/3 of the trusted power signed it. Otherwise the validators have changed, and a

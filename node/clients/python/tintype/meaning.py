@@ -2,7 +2,7 @@
 
 In a block, operations on programs, keys and owners, references, memos, salts and newer approvals are
 a `Put` without a space. A failed program has the outcome of an unsound change, and a used reference
-that of a repeated approval (`docs/formats-programs.md`). Only this module knows that.
+that of a repeated approval (`docs/internals/formats-programs.md`). Only this module knows that.
 """
 
 from __future__ import annotations

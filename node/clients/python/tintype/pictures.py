@@ -1,4 +1,4 @@
-"""The state's entry about pictures of pending transactions (`docs/pictures.md`)."""
+"""The state's entry about pictures of pending transactions (`docs/internals/pictures.md`)."""
 
 from __future__ import annotations
 

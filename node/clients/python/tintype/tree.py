@@ -1,4 +1,4 @@
-"""Proofs of what is in the state tree (`docs/formats.md`, "State tree", "Proof" and "Range proof").
+"""Proofs of what is in the state tree (`docs/internals/formats.md`, "State tree", "Proof" and "Range proof").
 
 The state tree is a binary radix tree. Each entry has a place of 32 bytes, and bit 0 of a place is the highest bit of
 its first byte. Each node has a summary: its hash, and how many entries and bytes are below it. The hash of the topmost

@@ -1,4 +1,4 @@
-"""The headers that lead from a genesis to a saved answer (`docs/formats.md`, "Saved proof").
+"""The headers that lead from a genesis to a saved answer (`docs/internals/formats.md`, "Saved proof").
 
 A path records the steps that the light client took with a node. Offline, the light client takes the
 same steps again, so the path need not be trusted.

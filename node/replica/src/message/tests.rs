@@ -1,4 +1,4 @@
-//! Checks the bytes of consensus messages and of the write-ahead log, field by field as documented in `docs/formats.md`. If one of these
+//! Checks the bytes of consensus messages and of the write-ahead log, field by field as documented in `docs/internals/formats.md`. If one of these
 //! tests fails, replicas of different versions do not understand each other, or a node cannot read its own write-ahead log.
 
 use super::*;
@@ -76,7 +76,7 @@ fn assert_pinned<T: Serialize + Debug>(value: &T, expected: &str) {
     let found = hex::encode(codec::encode(value));
     assert_eq!(
         found, expected,
-        "the format has changed, see docs/formats.md: {value:?}"
+        "the format has changed, see docs/internals/formats.md: {value:?}"
     );
 }
 

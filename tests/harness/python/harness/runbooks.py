@@ -1,6 +1,6 @@
 """Reads commands from the manual, and types them on a host as its operator would.
 
-    paris.do(Section("nodes.md#4-check-the-network").command("tintype verify roots"))
+    paris.do(Section("guide/nodes.md#4-check-the-network").command("tintype verify roots"))
 
 A command that has left its section, or lacks a text that is to be replaced, fails the caller.
 """
@@ -100,7 +100,7 @@ class Operator:
         return self.host.spawn(*self._shell(f"exec {line}"), log=log)
 
     def start(self) -> None:
-        self._node = self.spawn(Section("nodes.md#3-start-the-nodes").command("tintype node"), "node")
+        self._node = self.spawn(Section("guide/nodes.md#3-start-the-nodes").command("tintype node"), "node")
 
     def stop(self) -> None:
         assert self._node and self._node.poll() is None, f"the node of {self.name} has ended by itself"

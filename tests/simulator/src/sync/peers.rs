@@ -13,7 +13,7 @@ use std::{
     time::Duration,
 };
 
-/// As `docs/snapshots.md` promises: after a start, peers have this long to say that they have a block.
+/// As `docs/reference/snapshots.md` promises: after a start, peers have this long to say that they have a block.
 const TIME_TO_ANSWER: Duration = Duration::from_secs(5);
 
 #[derive(Default)]

@@ -37,7 +37,7 @@ fn run_all(worlds: impl Iterator<Item = World>, height: u64) -> Vec<RunSummary> 
     results.into_iter().flatten().collect()
 }
 
-/// `docs/reliability.md` lists what each world checks.
+/// `docs/internals/reliability.md` lists what each world checks.
 #[test]
 fn a_thousand_random_worlds_keep_every_promise() {
     let mut findings = Findings::default();
@@ -211,7 +211,7 @@ fn the_protocol_switches_while_nodes_crash_and_an_outdated_node_continues_once_r
     assert!(crashes > 100, "only {crashes} crashes around the switch");
 }
 
-/// Each simulation checks the theorem in `docs/pictures.md`. In some of them a validator lies about what waits with it.
+/// Each simulation checks the theorem in `docs/internals/pictures.md`. In some of them a validator lies about what waits with it.
 #[test]
 fn pictures_show_what_was_accepted_and_not_yet_committed() {
     let worlds = (0..100).map(|seed| World {

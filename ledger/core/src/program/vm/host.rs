@@ -1,4 +1,4 @@
-//! The functions that a program imports from the module `tintype`. `docs/formats-programs.md` lists
+//! The functions that a program imports from the module `tintype`. `docs/internals/formats-programs.md` lists
 //! them.
 //!
 //! A function that returns bytes of unknown length keeps them, and returns the length. The program

@@ -1,6 +1,6 @@
 //! A sealed partition: the entries of consecutive blocks, sorted, in a file that never changes.
 //!
-//! The file is a header, pages of entries and a filter, all with checksums (`docs/formats.md`).
+//! The file is a header, pages of entries and a filter, all with checksums (`docs/internals/formats.md`).
 //! Keys are hashes, so they are evenly spread, and interpolation finds the page of a key in two or
 //! three reads. Most partitions lack the key, which their filter tells without these.
 //! The format is our own: key-value stores compact by key, so they cannot prune by deleting a file.

@@ -1,4 +1,4 @@
-//! Byte-exact fixtures of the formats in `docs/formats.md`. A change here makes existing nodes unable to read their files, so it
+//! Byte-exact fixtures of the formats in `docs/internals/formats.md`. A change here makes existing nodes unable to read their files, so it
 //! needs a new format version.
 
 use super::super::format::{FileHeader, FileKind, RecordKind, SegmentRef};

@@ -3,7 +3,7 @@
 //!
 //! Damaged data is set aside and logged. Its contents come from elsewhere: an older snapshot, the genesis, or peers. An empty folder
 //! gives no state; the genesis state is created only when it is needed. Only the blocks after the newest complete snapshot are executed
-//! at a start ([`RecoveredNode::replayed`]). `docs/snapshots.md` calculates how many that can be.
+//! at a start ([`RecoveredNode::replayed`]). `docs/reference/snapshots.md` calculates how many that can be.
 //!
 //! Data of a newer program is refused before anything changes ([`versions`]).
 //!
