@@ -1,5 +1,5 @@
 # The image of a node, with S3. Build it at the root of the repository:
-#   docker build --file node/deploy/Dockerfile --tag tintype:0.1.6 .
+#   docker build --file node/deploy/Dockerfile --tag tintype:0.1.7 .
 
 FROM docker.io/library/rust:1-bookworm AS build
 WORKDIR /source

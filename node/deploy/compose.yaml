@@ -3,7 +3,7 @@
 name: tintype
 
 x-tintype: &tintype
-  image: tintype:0.1.6
+  image: tintype:0.1.7
   restart: unless-stopped
   init: true
   read_only: true

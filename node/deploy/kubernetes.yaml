@@ -93,7 +93,7 @@ spec:
         # Not `tintype init`, whose folder says that its key has never signed. On a fresh volume,
         # the node first learns from the others from which height on it may vote.
         - name: folder
-          image: tintype:0.1.6
+          image: tintype:0.1.7
           command:
             - sh
             - -ec
@@ -116,7 +116,7 @@ spec:
             - {name: genesis, mountPath: /etc/tintype/genesis, readOnly: true}
       containers:
         - name: node
-          image: tintype:0.1.6
+          image: tintype:0.1.7
           args: [node]
           env: *pod-name
           securityContext: *restricted
@@ -186,7 +186,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: backup
-          image: tintype:0.1.6
+          image: tintype:0.1.7
           args:
             - backup
             - $(TINTYPE_BACKUP_PLACE)
