@@ -138,7 +138,7 @@ class Manual(Books):
     def test_the_recipes_pay_once(self):
         program = self.program
         for page, heading, paid in (("transactions.md", "## Paying once", 1250), ("apps.md", "## Pay once", 1255)):
-            script = re.search(f"(?s){heading}\n.*?```sh\n(.*?)```", (ROOT / "docs" / page).read_text())[1]
+            script = re.search(f"(?s){heading}\n.*?```sh\n(.*?)```", (ROOT / "docs/guide" / page).read_text())[1]
             script = script.replace("--detach", f"--detach --base-port {program.reserve_ports()}").replace(
                 "INV-7", page
             )

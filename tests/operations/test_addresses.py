@@ -225,7 +225,7 @@ class Addresses(unittest.TestCase):
         [paris] = map(Site, self.hosts(1))
         paris.shell(NO_IPV6)
         paris.init()
-        [line] = re.findall(r"(?m)^listen = .*", (ROOT / "docs/guide/deploying.md").read_text())
+        [line] = re.findall(r"(?m)^listen = .*", (ROOT / "docs/reference/nodes.md").read_text())
         paris.set("listen", quoted(line))
         begin([paris])
         paris.stop()

@@ -104,7 +104,8 @@ class Auction(Scene):
             self.assertEqual(program("program build a/clone")["code_hash"], built["code_hash"])
 
     def test_the_program_in_the_manual_passes_its_test(self):
-        self.write_and_test(re.search(r"```rust\n(.*?)```", (ROOT / "docs/guide/programs.md").read_text(), re.DOTALL)[1])
+        manual = (ROOT / "docs/guide/programs.md").read_text()
+        self.write_and_test(re.search(r"```rust\n(.*?)```", manual, re.DOTALL)[1])
 
     def test_tests_round_no_integer_and_need_no_installed_program(self):
         self.program("program new alone")

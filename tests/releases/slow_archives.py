@@ -58,10 +58,10 @@ class Archives(unittest.TestCase):
         symbols = subprocess.check_output(["nm", unpack("x86_64", self.folder) / "bin/tintype"], text=True)
         self.assertTrue(re.search("curve25519_dalek.*ifma", symbols))
 
-    def test_the_readme_installs_the_archive_and_runs_it(self) -> None:
+    def test_the_manual_installs_the_archive_and_the_readme_runs_it(self) -> None:
         file = archive(platform.machine())
         (self.folder / file.name).symlink_to(file.resolve())
-        (block,) = re.findall(r"```sh install\n(.*?)```", (ROOT / "README.md").read_text(), re.DOTALL)
+        (block,) = re.findall(r"```sh install\n(.*?)```", (ROOT / "docs/guide/deploying.md").read_text(), re.DOTALL)
         script = block + "command -v tintype\ntintype --version"
         local = self.folder / ".local"
         (local / "share").mkdir(0o700, parents=True)

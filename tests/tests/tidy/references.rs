@@ -13,8 +13,8 @@ const COMMANDS_HEAD: &str = "\
 
 <!-- `just references` writes this page from the help texts. Do not edit it. -->
 
-`tintype help COMMAND` shows the same, with examples. [cli.md](cli.md) has what all commands share,
-and [errors.md](errors.md) the exit codes and error codes.
+`tintype help COMMAND` shows the same, with examples. See also [what all commands share](cli.md),
+and [the exit codes and error codes](errors.md).
 
 ";
 
@@ -53,13 +53,13 @@ fn describe_argument(argument: &Arg) -> String {
     format!("- {short}`{argument}`: {}\n", markdown(&text))
 }
 
-/// Describes a command and those below it. An option that it inherits stands only at its parent.
-/// `shared` has the lists of such options so far, each with its command.
+/// Describes a command and those below it. An option that it inherits stands only at its parent, and
+/// one that an earlier command has described is only named. `described` has that command for each text.
 fn describe(
     page: &mut String,
     command: &Command,
     parent: Option<&Command>,
-    shared: &mut BTreeMap<String, String>,
+    described: &mut BTreeMap<String, String>,
 ) {
     let name = command.get_bin_name().unwrap_or(command.get_name());
     let level = if name.split(' ').count() > 2 { 3 } else { 2 };
@@ -77,26 +77,29 @@ fn describe(
         .filter(|a| !matches!(a.get_long(), Some("help" | "version")))
         .collect();
     arguments.sort_by_key(|argument| !argument.is_positional());
-    let global = arguments.iter().filter(|a| a.is_global_set());
-    let global: String = global.map(|a| describe_argument(a)).collect();
-    let first = shared.entry(global.clone()).or_insert(name.to_owned());
-    let is_repeated = !global.is_empty() && first != name;
-    arguments.retain(|argument| !(is_repeated && argument.is_global_set()));
-    page.extend(arguments.iter().map(|a| describe_argument(a)));
-    if is_repeated {
-        *page += &format!(
-            "- the options of [`{first}`](#{})\n",
-            first.replace(' ', "-")
-        );
+    let mut repeated: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for argument in &arguments {
+        let text = describe_argument(argument);
+        let first = described.entry(text.clone()).or_insert(name.to_owned());
+        if argument.is_positional() || first == name {
+            *page += &text;
+        } else {
+            let options = repeated.entry(first.clone()).or_default();
+            options.push(format!("`{argument}`"));
+        }
     }
-    if is_repeated || !arguments.is_empty() {
+    for (first, options) in repeated {
+        let (options, anchor) = (options.join(", "), first.replace(' ', "-"));
+        *page += &format!("- {options}: see [`{first}`](#{anchor})\n");
+    }
+    if !arguments.is_empty() {
         page.push('\n');
     }
-    if !global.is_empty() && command.has_subcommands() {
+    if arguments.iter().any(|a| a.is_global_set()) && command.has_subcommands() {
         *page += &format!("The commands below `{name}` take these options, too.\n\n");
     }
     for below in command.get_subcommands().filter(|c| !c.is_hide_set()) {
-        describe(page, below, Some(command), shared);
+        describe(page, below, Some(command), described);
     }
 }
 

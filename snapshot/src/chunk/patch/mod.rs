@@ -12,6 +12,9 @@
 //! removed ones, with the put ones. (When a chunk grows too large it is split in two. Then each half is a patch on the
 //! part of the old chunk below its own prefix.) The places in both lists ascend, and no place is in both.
 //!
+//! A patch has only one base. So when a state shrinks, a chunk that is merged from several older ones
+//! is written and sent whole.
+//!
 //! # Chains
 //! A base may itself be a patch. Such a chain ends in a whole chunk. If several patches of a chain change the same
 //! place, the newest one counts. An entry stays only if it is below the prefixes of all later patches: a prefix can

@@ -4,6 +4,9 @@
 //! ignored; they are sent again. A message keeps its permit from the network until the replica has processed it. So the messages that
 //! wait anywhere in this node are bounded, in total and for each peer.
 //!
+//! If an overloaded node drops a consensus message that a follower has forwarded, it also ignores the
+//! author's own copy. The message then arrives when the author resends it, after five seconds or more.
+//!
 //! # Trust
 //!
 //! Nothing is forwarded unchecked. No honest node makes or forwards a consensus message with an invalid signature. Such a message is
