@@ -1,7 +1,7 @@
 """Collects the manual's pages into the folder that the argument names, for mdBook. `.ci/book` runs this.
 
-The README's table under "Documentation" becomes the table of contents. Pages keep their paths, so the links between
-them work as they do in the repository. A linked source file or folder gets a page under `files/`.
+The lists in docs/README.md become the table of contents. Pages keep their paths, so the links between them work as
+they do in the repository. A linked source file or folder gets a page under `files/`.
 """
 
 import os
@@ -12,6 +12,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 README = ROOT / "README.md"
+INDEX = ROOT / "docs/README.md"
 # Matches the path of a relative link. Code matches without a path, so that nothing in it is taken for a link.
 LINK = re.compile(r"```.*?```|`[^`\n]*`|(?<=\]\()(?P<path>[^():#\s]+)(?=[#)])", re.DOTALL)
 IMAGES = (".png", ".svg")
@@ -77,19 +78,19 @@ def entry(file: Path) -> str:
 
 
 def summary(files: set[Path]) -> str:
-    lines = ["# Summary", entry(README)]
-    unlisted = {file for file in files | set(ROOT.glob("docs/*.md")) if file.suffix not in IMAGES} - {README}
-    table = README.read_text().partition("\n## Documentation\n")[2]
-    for part, links in re.findall(r"^\| (.+?) \| (.*\]\(.*) \|$", table, re.MULTILINE):
-        lines.append(f"\n# {part.capitalize()}\n")
-        for page in linked_files(README, links):
+    lines = ["# Summary", entry(README), entry(INDEX)]
+    pages = set(ROOT.glob("docs/**/*.md"))
+    unlisted = {file for file in files | pages if file.suffix not in IMAGES} - {README, INDEX}
+    for part in INDEX.read_text().split("\n## ")[1:]:
+        lines.append(f"\n# {part.splitlines()[0]}\n")
+        for page in linked_files(INDEX, part):
             lines.append(f"- {entry(page)}")
             unlisted.discard(page)
 
     lines.append("\n# Appendix\n\n- [Files in the repository]()")
     for file in sorted(unlisted):
-        if file.suffix == ".md" and file.parent == ROOT / "docs":
-            sys.exit(f'error: add {file.relative_to(ROOT)} to the table under "Documentation" in README.md')
+        if file in pages:
+            sys.exit(f"error: add {file.relative_to(ROOT)} to {INDEX.relative_to(ROOT)}")
         lines.append(f"  - [{file.relative_to(ROOT)}]({book_path(file)})")
     return "\n".join(lines) + "\n"
 

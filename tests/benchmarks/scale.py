@@ -140,16 +140,14 @@ def slow_disk(delay_ms: int, chain: Chain, settings: Settings) -> Metrics:
     yield "mean fsync, ms", fsync_ms
 
 
-ROWS: dict[str, Callable[[Chain, Settings], Metrics]] = {
-    "validators-25": partial(many_validators, 25),
-    "validators-50": partial(many_validators, 50),
-    "validators-100": partial(many_validators, 100),
-    "idle-25": partial(idle, 25, 0),
-    "followers-36": partial(idle, VALIDATORS, 36),
-    "slow-links": partial(slow_links, "1.5s"),
-    "fsync-10ms": partial(slow_disk, 10),
-    "fsync-100ms": partial(slow_disk, 100),
+# The rows of one table have the same metrics.
+TABLES: dict[str, dict[str, Callable[[Chain, Settings], Metrics]]] = {
+    "many validators": {f"validators-{count}": partial(many_validators, count) for count in (25, 50, 100)},
+    "idle chain": {"idle-25": partial(idle, 25, 0), "followers-36": partial(idle, VALIDATORS, 36)},
+    "slow links": {"slow-links": partial(slow_links, "1.5s")},
+    "slow disk": {"fsync-10ms": partial(slow_disk, 10), "fsync-100ms": partial(slow_disk, 100)},
 }
+ROWS = {name: row for rows in TABLES.values() for name, row in rows.items()}
 
 
 def measure(settings: Settings, name: str, program: Path) -> Figures:
@@ -169,16 +167,16 @@ def cell(metric: str, values: Sequence[float]) -> str:
     return with_spread(median(values) if values else None, values)
 
 
-def table(by_name: Mapping[str, Mapping[str, Sequence[Figures]]], sides: Sequence[str]) -> str:
-    has_ratios = len(sides) > 1
+def table(title: str, by_name: Mapping[str, Mapping[str, Sequence[Figures]]]) -> str:
+    """A column for each metric. With a baseline, each row has a line for each binary."""
+    found = (row["measure"] for runs in by_name.values() for row in compared(runs))
+    metrics = list(dict.fromkeys([FAILED, *found]))
     lines = []
-    for name, runs in by_name.items():
-        for row in compared(runs):
-            metric = row["measure"]
-            cells = [cell(metric, row["runs"][side]) for side in sides]
-            label, ratio = ("result", "-") if metric == FAILED else (metric, with_spread(row["ratio"], row["ratios"]))
-            lines.append([f"`{name}`: {label}", *cells, *[ratio] * has_ratios])
-    return markdown(["measure", *sides, *["ratio"] * has_ratios], lines)
+    for name, sides in by_name.items():
+        for side, runs in sides.items():
+            cells = [cell(metric, [run[metric] for run in runs if metric in run]) for metric in metrics]
+            lines.append([f"`{name}`, {side}" if len(sides) > 1 else f"`{name}`", *cells])
+    return markdown([title, "result", *metrics[1:]], lines)
 
 
 def scale(settings: Settings) -> Result:
@@ -189,6 +187,8 @@ def scale(settings: Settings) -> Result:
         print(f"-- {name}", file=sys.stderr)
         by_name[name] = in_turns({side: partial(measure, settings, name, programs[side]) for side in programs}, runs)
     rows = [row | {"measure": f"`{name}`: {row['measure']}"} for name in by_name for row in compared(by_name[name])]
-    result = Result(rows, table(by_name, list(programs)), settings.row_options(runs))
+    groups = {title: {name: by_name[name] for name in names if name in by_name} for title, names in TABLES.items()}
+    tables = [table(title, group) for title, group in groups.items() if group]
+    result = Result(rows, "\n\n".join(tables), settings.row_options(runs))
     settings.write("scale", result.table, settings.command("scale", result.options), len(by_name) < len(ROWS))
     return result

@@ -288,5 +288,5 @@ class Tool(unittest.TestCase):
     def test_scale_reports_a_binary_that_fails(self):
         done = tool("scale", "--rows", "validators-100", "--sizes", "1", "--program", binary(), "--baseline", "false")
         self.assertEqual(done.returncode, 0, done.stderr)
-        self.assertIn("| `validators-100`: nodes | 1 | 1 | 1 |", done.stdout)
-        self.assertIn("| `validators-100`: result | ok | **failed** in 1 of 1 | - |", done.stdout)
+        self.assertIn("| `validators-100`, this binary | ok | 1 |", done.stdout)
+        self.assertIn("| `validators-100`, the baseline | **failed** in 1 of 1 | 1 | - |", done.stdout)
