@@ -27,10 +27,9 @@ SPLIT = {
     "validators": ["guide/validators", "reference/access"],
     "verifying": ["guide/verifying", "reference/verification"],
 }
-MOVED = {
-    "reference": "benchmarks cli commands configuration errors faults glossary http-api limits",
-    "internals": "architecture attacks formats formats-access formats-programs formats-recovery formats-snapshot pictures reliability",
-}
+REFERENCE = ("benchmarks", "cli", "commands", "configuration", "errors", "faults", "glossary", "http-api", "limits")
+FORMATS = ("formats", "formats-access", "formats-programs", "formats-recovery", "formats-snapshot")
+MOVED = {"reference": REFERENCE, "internals": ("architecture", "attacks", "pictures", "reliability", *FORMATS)}
 
 
 def anchors(page: str) -> list[str]:
@@ -39,7 +38,7 @@ def anchors(page: str) -> list[str]:
 
 
 def main() -> None:
-    moved = {old: [f"{part}/{old}"] for part, pages in MOVED.items() for old in pages.split()}
+    moved = {old: [f"{part}/{old}"] for part, pages in MOVED.items() for old in pages}
     print("\n[output.html.redirect]")
     for old, (first, *others) in (SPLIT | moved).items():
         print(f'"/docs/{old}.html" = "{first}.html"')

@@ -14,6 +14,7 @@ from harness.runbooks import NODE_FOLDER, Operator, Section, hand_over, printed,
 MEMBERS = Section("guide/securing.md#members")
 TOKENS = Section("guide/securing.md#tokens-for-remotes")
 HSM = Section("guide/securing.md#a-key-in-an-hsm")
+SPARE = Section("guide/securing.md#a-spare-node")
 START_SIGNER = Section("guide/securing.md#start-the-signer")
 # The address of the signer in the manual.
 SIGNER_ADDRESS = "192.0.2.7"
@@ -65,7 +66,7 @@ class Vault:
         hand_over(node, f"{NODE_FOLDER}/genesis.json", operator, "genesis.json")
         operator.do(START_SIGNER.command("cp"))
         changes = {SIGNER_ADDRESS: operator.host.address, "NODE_KEY,SPARE_KEY": ",".join(node_keys)}
-        self.signer = operator.spawn(Section("guide/securing.md#a-spare-node").command("tintype signer", changes), "signer")
+        self.signer = operator.spawn(SPARE.command("tintype signer", changes), "signer")
 
     def connect(self, node: Operator) -> None:
         grant(node, "vault", "send", self.operator)
