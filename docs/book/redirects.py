@@ -30,6 +30,21 @@ SPLIT = {
 REFERENCE = ("benchmarks", "cli", "commands", "configuration", "errors", "faults", "glossary", "http-api", "limits")
 FORMATS = ("formats", "formats-access", "formats-programs", "formats-recovery", "formats-snapshot")
 MOVED = {"reference": REFERENCE, "internals": ("architecture", "attacks", "pictures", "reliability", *FORMATS)}
+# Sections whose heading has changed.
+RENAMED = {
+    "deploying.html#keys": "reference/nodes.html#a-nodes-key",
+    "examples.html#client-code": "guide/apps.html#examples",
+    "examples.html#deployment": "guide/deploying.html",
+    "examples.html#programs": "guide/programs.html#example-programs",
+    "memory.html#watching-it": "guide/resources.html#watching-the-budget",
+    "mirror.html#verifying": "guide/books.html#verifying-the-mirror",
+    "mirror.html#what-it-copies": "guide/books.html#what-the-mirror-copies",
+    "upgrading.html#builds-with-a-faulty-signature-library": "reference/releases.html#earlier-releases",
+    "upgrading.html#clients-of-earlier-releases": "reference/releases.html#earlier-releases",
+    "upgrading.html#data-of-earlier-releases": "reference/releases.html#earlier-releases",
+    "upgrading.html#lists-that-014-accepted": "reference/releases.html#earlier-releases",
+    "upgrading.html#nodes-of-earlier-releases": "reference/releases.html#earlier-releases",
+}
 
 
 def anchors(page: str) -> list[str]:
@@ -47,6 +62,10 @@ def main() -> None:
             for anchor in sorted(set(anchors(page)) - placed):
                 print(f'"/docs/{old}.html#{anchor}" = "{page}.html#{anchor}"')
                 placed.add(anchor)
+            if page.startswith("reference/"):
+                print(f'"/docs/{old}.html#reference" = "{page}.html"')
+    for old, new in RENAMED.items():
+        print(f'"/docs/{old}" = "{new}"')
 
 
 if __name__ == "__main__":

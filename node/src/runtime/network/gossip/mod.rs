@@ -45,6 +45,7 @@ const TRANSACTIONS_WAITING_MAX: usize = 4096;
 const ATTESTATIONS_WAITING_MAX: usize = 1024;
 /// How long a consensus message waits for the replica while the node starts. Older messages are ignored. This leaves room for messages
 /// from the end of a long start, and each verdict arrives before the network has forgotten the message.
+/// So validators with tens of millions of entries on unequal machines may need a second round for the first block.
 const WAIT_FOR_REPLICA_MAX: Duration = VERDICT_TIMEOUT.saturating_sub(Duration::from_secs(3));
 /// The bytes of the messages that a thread takes at once if they wait. Their signatures are verified
 /// in one batch: about 2,000 transactions, or 100 votes.
