@@ -26,13 +26,14 @@ from trial import LAG, SENT_PER_TRANSFER
 Series = Mapping[int, Sequence[Figures]]
 
 ROW = links.ROWS["followers-2mbit"]
-REAL = (0, 4, 8, 16, 36)
-SIMULATED = (*REAL, 100, 200)
+# The rows `2mbit` and `followers-2mbit` of `links` have the real networks with 0 and 8 followers.
+REAL = (4, 16, 36)
+SIMULATED = (0, 4, 8, 16, 36, 100, 200)
 # The environment variable that names a built simulator.
 SIMULATOR = "TINTYPE_SIMULATE"
 COLUMNS = RATE, SENT_PER_TRANSFER, LAG
 # Relative to the page.
-PLOT = "plots/followers.svg"
+PLOT = "../plots/followers.svg"
 
 
 def simulate() -> Series:

@@ -31,7 +31,7 @@ def origin_of(binary: Path | None) -> str:
         found = re.search(r"commit ([^,)]+)", checked([binary, "--version"]))
         commit = found[1] if found else "unknown"
     else:
-        commit = checked(["git", "-C", ROOT, "rev-parse", "--short", "HEAD"]).strip()
+        commit = checked(["git", "-C", ROOT, "rev-parse", "--short=7", "HEAD"]).strip()
     return f"Measured on {date.today()} at commit `{commit}`, on {machine(Path('/proc/cpuinfo').read_text())}."
 
 

@@ -87,15 +87,20 @@ def idle(settings: Settings) -> Result:
 
 
 def features(settings: Settings) -> Result:
-    """plain transfers, calls of a program and transfers with references, each at full load"""
+    """calls of a program and transfers with references, each at full load, beside plain transfers"""
     code = example("counter")
     # References come last, because they enlarge the state.
-    loads = {"plain transfers/s": "", "calls/s": "--call counter add", "transfers with a reference/s": "--references"}
+    loads = {"calls": "--call counter add", "transfers with a reference": "--references"}
 
     def measure(program: Path) -> Figures:
         with testnet(program) as chain:
             chain(f"program deploy counter {code}")
-            return {name: chain.load(settings.program, settings.seconds, load).rate for name, load in loads.items()}
+            plain = chain.load(settings.program, settings.seconds, "").rate
+            figures = {}
+            for name, load in loads.items():
+                rate = chain.load(settings.program, settings.seconds, load).rate
+                figures |= {f"{name}/s": rate, f"{name}, % of the plain rate": 100 * rate / plain}
+            return figures
 
     return settings.against_baseline(measure)
 

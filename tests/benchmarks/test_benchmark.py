@@ -179,7 +179,8 @@ class Followers(unittest.TestCase):
         with tempfile.TemporaryDirectory() as temporary:
             folder = Path(temporary)
             (folder / "plots").mkdir()
-            (copy := folder / "benchmarks.md").write_text(page.PATH.read_text())
+            (folder / "reference").mkdir()
+            (copy := folder / "reference/benchmarks.md").write_text(page.PATH.read_text())
             (simulator := folder / "simulate").write_text(self.SIMULATOR)
             simulator.chmod(0o755)
             words = ["benchmark", "followers", "--program", str(binary()), "--sizes", "0,2", "--seconds", "1"]
@@ -194,7 +195,7 @@ class Followers(unittest.TestCase):
             self.assertIn("| real | 2 | 6 |", written)
             self.assertIn("| simulated | 200 | 204 | - | 8 | 7 | 0.9 |", written)
             [link] = re.findall(r"!\[.*\]\((.*)\)", written)
-            lines = ElementTree.parse(folder / link).findall(".//{*}polyline")
+            lines = ElementTree.parse(copy.parent / link).findall(".//{*}polyline")
             self.assertEqual([len(line.get("points").split()) for line in lines], [2, 7, 2, 7])
 
 
