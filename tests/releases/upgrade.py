@@ -19,11 +19,19 @@ PROTOCOLS = {"1807688": 5, "d95cb58": 9, "c937a96": 10, "672a7a2": 11, "82478d4"
 VALIDATORS = ("paris", "rome", "oslo", "bern")
 # `RELAY` is given the validators' addresses, and `OUTPOST` only that of `RELAY`.
 FOLLOWERS = RELAY, OUTPOST = "lyon", "nice"
-NODES = (*VALIDATORS, *FOLLOWERS)
+SENTRIES = tuple(f"{name}-sentry" for name in VALIDATORS)
+# The peers that each node is given. A node that joins later is given the validators.
+OPEN_LAYOUT = {**dict.fromkeys((*VALIDATORS, RELAY), VALIDATORS), OUTPOST: (RELAY,)}
+SENTRY_LAYOUT = {
+    **{name: (f"{name}-sentry",) for name in VALIDATORS},
+    **{f"{name}-sentry": (name, *SENTRIES) for name in VALIDATORS},
+}
 # An old follower relays between new nodes for a while, and the new one then has an old validator.
 UPGRADE_ORDER = ("paris", OUTPOST, "rome", "oslo", RELAY, "bern")
 # These releases lack the setting `p2p.discovery`.
 WITHOUT_DISCOVERY_SETTING = ("1807688", "d95cb58")
+# The runbook for sentries is newer than these releases.
+WITHOUT_SENTRIES = ("672a7a2", "82478d4")
 # Commands in the sandbox's folder ask all nodes that are directly in it.
 STRANGER, VISITOR = "outside/quito", "outside/accra"
 
@@ -35,39 +43,42 @@ def step(text: str) -> None:
 class Network:
     """Nodes as on separate hosts: each has a folder with one key, and its own binary."""
 
-    def __init__(self, new: Program, release: str, old_binary: Path) -> None:
+    def __init__(self, new: Program, release: str, old_binary: Path, has_sentries: bool) -> None:
         self.new, self.old = new, replace(new, binary=old_binary)
         self.old_protocol, self.new_protocol = PROTOCOLS[release], new.newest_protocol()
         assert self.old_protocol <= self.new_protocol, f"{new.binary} has an older protocol than {release}"
         self.first_port = new.reserve_ports()
         self.processes: dict[str, subprocess.Popen[str]] = {}
-        self.is_outpost_hidden = release not in WITHOUT_DISCOVERY_SETTING
+        self.layout = SENTRY_LAYOUT if has_sentries else OPEN_LAYOUT
+        self.names = list(self.layout)
+        # These nodes have discovery off.
+        self.hidden = self.names if has_sentries else [OUTPOST] * (release not in WITHOUT_DISCOVERY_SETTING)
         old = self.old
-        step(f"start four validators and two followers of {release}")
-        for index, name in enumerate(NODES):
+        step(f"start four validators and {len(self.names) - len(VALIDATORS)} followers of {release}")
+        for index, name in enumerate(self.names):
             self.init(old, name, index)
-        payee, *clients = (old(f"keys add client{index} --dir clients") for index in range(1 + len(NODES)))
+        payee, *clients = (old(f"keys add client{index} --dir clients") for index in range(1 + len(self.names)))
         accounts = " ".join("--account {name}={address}=100000000".format(**client) for client in clients)
         old(f"genesis {' '.join(VALIDATORS)} {accounts} --snapshot-interval 50")
-        for name in FOLLOWERS:
+        for name in self.names[len(VALIDATORS) :]:
             old.write(f"{name}/genesis.json", old.read("genesis.json"))
-        if self.is_outpost_hidden:
-            old.configure(OUTPOST, "[p2p]", "[p2p]\ndiscovery = false")
-        for name in NODES:
+        for name in self.hidden:
+            old.configure(name, "[p2p]", "[p2p]\ndiscovery = false")
+        for name in self.names:
             self.processes[name] = old.start_node(name)
-        for name in NODES:
+        for name in self.names:
             self.wait_until_working(name)
         assert self.protocol_at(1) == self.old_protocol, f"{old_binary} is not the program of {release}"
         keys = [SecretKey.load(new.folder / "clients/keys" / client["name"]) for client in clients]
-        self.load = Load(keys, [old.url(name) for name in NODES], payee["address"])
+        self.load = Load(keys, [old.url(name) for name in self.names], payee["address"])
         new.cleanup.callback(self.load.abort)
         self.load.advance()
         self.first_height = self.height()
 
     def init(self, program: Program, name: str, index: int) -> None:
         port = self.first_port + 2 * index
-        known = [RELAY] if name == OUTPOST else VALIDATORS
-        others = (self.first_port + 2 * NODES.index(other) for other in known if other != name)
+        known = self.layout.get(name, VALIDATORS)
+        others = (self.first_port + 2 * self.names.index(other) for other in known if other != name)
         peers = " ".join(f"--peer /ip4/127.0.0.1/tcp/{other}" for other in others)
         program(f"init --dir {name} --listen /ip4/127.0.0.1/tcp/{port} --http 127.0.0.1:{port + 1} {peers}")
 
@@ -83,8 +94,8 @@ class Network:
         eventually(f"{name} is ready", lambda: self.new.status(name)["ready"])
         if name in VALIDATORS:
             eventually(f"{name} votes", lambda: self.new.status(name)["voting"])
-        if name == OUTPOST and self.is_outpost_hidden:
-            assert self.new.status(name)["peers"] == 1, f"{name} has other peers than {RELAY}"
+        if name in self.hidden and name not in SENTRIES:
+            assert self.new.status(name)["peers"] == 1, f"{name} has other peers than {self.layout[name]}"
 
     def age_of(self, program: Program) -> str:
         return "new" if program is self.new else "old"
@@ -96,6 +107,8 @@ class Network:
         self.load.advance()
         self.processes[name] = program.start_node(name)
         self.wait_until_working(name)
+        if name in SENTRIES:
+            self.wait_until_working(name.removesuffix("-sentry"))
         self.load.advance()
 
     def wait_until_reported(self, node: str, old: set[str], approved: set[str]) -> None:
@@ -279,12 +292,28 @@ def without_a_switch(network: Network) -> None:
     close_network(network, network.height())
 
 
+def behind_sentries(network: Network) -> None:
+    """Replace each sentry and then each validator, take one of each back, and check the roots through one sentry"""
+    for name in (*SENTRIES, *VALIDATORS):
+        network.restart(name, network.new)
+    network.restart("oslo-sentry", network.old)
+    network.restart("rome", network.old)
+    # While bern is cut off, the old validator must vote, and the old sentry must relay a new one's votes.
+    network.restart("bern-sentry", network.new)
+    for name in ("oslo-sentry", "rome"):
+        network.restart(name, network.new)
+    network.new("snapshot take --dir paris-sentry")
+    roots = network.new("verify roots --strict --dir paris-sentry")
+    evidence = {node["name"]: node["verdict"]["evidence"] for node in roots["others"]}
+    assert evidence == dict.fromkeys(VALIDATORS, "attestation"), roots
+
+
 def close_network(network: Network, switch: int) -> None:
     """`lima` and the followers become members. Another node that has followed the chain does not."""
     network.join(STRANGER, switch)
     stranger = network.processes.pop(STRANGER)
     network.add_members("lima", *FOLLOWERS)
-    visible = len(network.processes) - network.is_outpost_hidden
+    visible = len(network.processes) - len(network.hidden)
     eventually("all nodes that it can find are its peers", lambda: network.new.status(STRANGER)["peers"] == visible)
     closed = network.close(cut_off=[STRANGER], too_old=[])
     # Its connections end a moment after that block, and blocks can pass until then.
@@ -306,7 +335,7 @@ def close_network(network: Network, switch: int) -> None:
 
 def scenarios(release: str, newest_protocol: int) -> list[Callable[[Network], None]]:
     if PROTOCOLS[release] == newest_protocol:
-        return [without_a_switch]
+        return [without_a_switch] if release in WITHOUT_SENTRIES else [without_a_switch, behind_sentries]
     return [one_by_one if release == "1807688" else switch_last, left_behind]
 
 
@@ -325,7 +354,7 @@ def main() -> None:
         for scenario in scenarios(release, newest_protocol):
             print(scenario.__doc__, flush=True)
             with sandbox(new) as program:
-                network = Network(program, release, old)
+                network = Network(program, release, old, has_sentries=scenario is behind_sentries)
                 scenario(network)
                 network.verify()
 
