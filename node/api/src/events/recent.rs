@@ -47,7 +47,12 @@ impl RecentBlocks {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn get(&self, height: Height) -> Arc<SharedBlock> {
+    pub(super) fn get(self: &Arc<Self>, height: Height) -> Arc<SharedBlock> {
+        // A single stream reads each block once, so kept blocks would only fill `BYTES_MAX`.
+        if Arc::strong_count(self) == 1 {
+            *self.lock() = Kept::default();
+            return Arc::default();
+        }
         let mut kept = self.lock();
         let block = Arc::clone(&kept.blocks.entry(height).or_default().0);
         kept.trim();
@@ -75,5 +80,24 @@ impl SharedByStreams {
         let blocks = weak.upgrade().unwrap_or_default();
         *weak = Arc::downgrade(&blocks);
         blocks
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn blocks_are_kept_only_while_several_streams_share_them() {
+        let streams = SharedByStreams::default();
+        let (first, second) = (streams.recent_blocks(), streams.recent_blocks());
+        let height = Height::default();
+        assert!(Arc::ptr_eq(&first.get(height), &second.get(height)));
+
+        drop(second);
+        first.get(height.next());
+        first.add_bytes(height.next(), 100);
+        let kept = first.lock();
+        assert_eq!((kept.blocks.len(), kept.bytes), (0, 0));
     }
 }
