@@ -96,7 +96,7 @@ def features(settings: Settings) -> Result:
         with testnet(program) as chain:
             chain(f"program deploy counter {code}")
             plain = chain.load(settings.program, settings.seconds, "").rate
-            figures = {}
+            figures: Figures = {}
             for name, load in loads.items():
                 rate = chain.load(settings.program, settings.seconds, load).rate
                 figures |= {f"{name}/s": rate, f"{name}, % of the plain rate": 100 * rate / plain}
