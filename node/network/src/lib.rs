@@ -207,6 +207,11 @@ impl NetworkCore {
         self.may_have_new_pace && self.uplink.has_awaited_credit()
     }
 
+    /// Whether this node and the validators that it is connected to are a quorum.
+    pub fn reaches_quorum(&self) -> bool {
+        self.peers.reaches_quorum()
+    }
+
     /// The peers that may get a validator's attestation only from this node.
     pub fn attestation_receivers(&self, validator: &PublicKey) -> Vec<PublicKey> {
         self.router.peers_without(&self.peers, &validator.address())

@@ -31,7 +31,7 @@ use std::{
 const MOVED_AFTER_ATTEMPTS: u32 = 2;
 /// The connections that this node opens at once. With more, the handshakes of a large network time
 /// out. A dial counts only for a while, so that dead hosts do not hold up the others.
-const OPENING_MAX: usize = 4;
+const OPENING_MAX: usize = 2;
 const OPENING_FOR_MAX: Duration = Duration::from_secs(2);
 /// Up to this many addresses are all dialled at once.
 const FEW_TARGETS: usize = 16;

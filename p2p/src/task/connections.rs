@@ -333,7 +333,10 @@ impl Task {
             self.connection_events.connected(peer);
             self.connection_events.flush(&self.events);
             self.dialing.on_connected(&id);
-            self.ask_for_peers(id);
+            // A long list of configured peers would all give the same answer.
+            if self.connections.0.len() <= FEW_PEERS || !self.dialing.is_configured(&id) {
+                self.ask_for_peers(id);
+            }
         }
         Some(peer)
     }

@@ -12,8 +12,9 @@
 //! - For a validator that it is not connected to, it asks two peers that are, or else more peers.
 //!   A follower asks on in turn. A validator that is down costs nothing.
 //! - A set of votes is large, and most validators have its votes. So each node passes it to a few.
-//! - While a validator keeps gaining links to other validators, it is still dialling. It then calls
-//!   none of the missing ones unreached, which would recruit relays for each.
+//! - While a validator keeps gaining links to other validators, it is still dialling, and greets
+//!   nobody. It would recruit relays for each missing link, and rounds that must fail would take
+//!   the processor from the handshakes.
 //! - Only a few peers are served that are neither validators nor configured.
 //!
 //! # Faulty validators
@@ -52,7 +53,7 @@ use std::{
 /// traffic of a failed round grow with the cube of their number.
 const FAN_OUT: usize = 4;
 /// Each greeting adds this to the pause before the next change. A validator is done dialling when
-/// it has gained no link for this time for each validator.
+/// it has gained no link for twice this time for each validator.
 const GREETING_PAUSE: Duration = Duration::from_millis(30);
 
 /// Something to send. Routes must be taken in order.
@@ -102,8 +103,6 @@ pub struct Router {
     pub gets_all: bool,
     /// Whether that or the peers that get votes may have changed, until the relay is told.
     pub has_new_roles: bool,
-    /// The validators that this node has said it is not connected to.
-    unreached: BTreeSet<Address>,
     /// The most validators that it was connected to at once, and until when it waits for more.
     reached_max: usize,
     dials_until: Duration,
@@ -180,15 +179,14 @@ impl Router {
         if reached > self.reached_max && self.validators.contains(&peers.own) {
             self.reached_max = reached;
             let is_complete = reached + 1 >= self.validators.len();
-            self.dials_until = now
-                + pause_for(if is_complete {
-                    0
-                } else {
-                    self.validators.len()
-                });
+            self.dials_until = now;
+            if !is_complete {
+                self.dials_until += 2 * pause_for(self.validators.len());
+            }
         }
         if now < self.next_greetings() {
-            self.greet(peers, |peer| peer.votes.requested.is_none(), now);
+            let has_dialled = now >= self.dials_until;
+            self.greet(peers, |peer| has_dialled && peer.votes.requested.is_none());
         }
         self.tick(peers, now);
     }
@@ -203,7 +201,7 @@ impl Router {
     }
 
     /// Returns the number of greetings.
-    fn greet(&mut self, peers: &mut Peers, is_due: impl Fn(&Peer) -> bool, now: Duration) -> usize {
+    fn greet(&mut self, peers: &mut Peers, is_due: impl Fn(&Peer) -> bool) -> usize {
         if self.height.is_none() {
             return 0;
         }
@@ -218,23 +216,19 @@ impl Router {
         if !peers.listeners().any(&is_due) {
             return 0;
         }
-        let is_unreached = |signer: &&Address| {
-            **signer != peers.own
-                && peers.listener(signer).is_none()
-                && (now >= self.dials_until || self.unreached.contains(signer))
-        };
+        let is_unreached =
+            |signer: &&Address| **signer != peers.own && peers.listener(signer).is_none();
         let unreached = self
             .validators
             .iter()
             .filter(is_unreached)
             .copied()
             .collect();
-        self.unreached = unreached;
         let choice = RelayChoice {
             turn: self.relay_turn,
             is_in_doubt: self.doubts_relays_until.is_some(),
         };
-        let new = needs::new_needs(peers, &self.validators, &self.unreached, choice, is_due);
+        let new = needs::new_needs(peers, &self.validators, &unreached, choice, is_due);
         let count = new.len();
         self.routes.extend(
             new.into_iter()
@@ -401,7 +395,7 @@ impl Router {
         }
         if self.has_due_greetings && now >= self.next_greetings() {
             self.has_due_greetings = false;
-            self.greet_from = now + pause_for(self.greet(peers, |_| true, now));
+            self.greet_from = now + pause_for(self.greet(peers, |_| true));
         }
         for address in std::mem::take(&mut self.due_repeats) {
             self.repeat(peers, address, now);

@@ -435,14 +435,17 @@ fn an_older_peer_gets_what_was_sent_before_it_was_listed() {
 }
 
 #[test]
-fn a_validator_that_is_still_dialling_recruits_no_relays() {
+fn a_validator_that_is_still_dialling_asks_for_no_votes_and_recruits_no_relays() {
     let mut routers = Routers::default();
+    let mut greetings = Vec::new();
     for (a, b) in [(1, 2), (1, 3), (1, 4), (2, 3), (2, 4), (3, 4)] {
         routers.add_link(a, b, crate::RELAYING_VERSION);
         routers.add_link(b, a, crate::RELAYING_VERSION);
         routers.wait(GREETING_PAUSE);
+        greetings.push(routers.greetings);
     }
     routers.finish_greetings();
+    assert_eq!(greetings, [0, 0, 3, 3, 6, 12]);
     assert_eq!(routers.greetings, 4 * 3);
 }
 

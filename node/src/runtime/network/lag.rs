@@ -4,6 +4,9 @@
 //! its peers for the highest certified header that they know of. The clock decides only when to
 //! ask: the node counts as behind once it has verified such a header. Earlier releases answer that
 //! they have none.
+//!
+//! A node that is connected to a quorum does not ask, because some of those peers have signed the
+//! last block. Its requests would only add load when slow processors delay the blocks.
 
 use super::{branches::is_abandoned, statuses::HEAD_BYTES_MAX};
 use crate::runtime::{
@@ -59,7 +62,8 @@ pub async fn watch(services: &Services) -> Infallible {
             || age > services.chain.idle.saturating_add(AGE_MAX)
             || rounds < ROUNDS_UNTIL_READY
             || rounds.is_multiple_of(ROUNDS_PER_REPEAT);
-        if gets_blocks && age > AGE_MAX && is_due {
+        let reaches_quorum = || services.driver.read(|core, _| core.reaches_quorum());
+        if gets_blocks && age > AGE_MAX && is_due && !reaches_quorum() {
             asked_at = height;
             let peers = services.heads.all();
             turn = (turn + PEERS_PER_ROUND) % peers.len().max(1);

@@ -80,10 +80,13 @@ impl RecordExchange<'_> {
                 let mut asked = lock(&directory.asked);
                 asked
                     .retain(|peer| !has_changed && peers.contains(peer) && Some(*peer) != repeated);
+                // With many peers, the answers are long and mostly the same.
+                let count = (ASKED_AT_ONCE_MAX * FEW_PEERS).div_ceil(peers.len().max(1));
+                let count = count.min(ASKED_AT_ONCE_MAX - asking.len());
                 let due = peers
                     .into_iter()
                     .filter(|peer| !awaited.contains(peer) && asked.insert(*peer));
-                for peer in Vec::from_iter(due.take(ASKED_AT_ONCE_MAX - asking.len())) {
+                for peer in Vec::from_iter(due.take(count)) {
                     let network = self.network.clone();
                     let request = ask(network, Arc::clone(directory), peer, Arc::clone(&listed));
                     let answer = tasks::spawn(request);
