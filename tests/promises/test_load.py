@@ -120,6 +120,16 @@ class OutsideNodes(unittest.TestCase):
             self.assertNotIn(abandoned, (program.folder / "testnet/later/tintype.toml").read_text())
             program.reach("testnet/later", program("tx transfer alice bob 7")["height"])
 
+    def test_a_private_testnet_admits_a_validator_that_was_added_after_the_save(self) -> None:
+        with sandbox(binary()) as program:
+            program.start_testnet("--private --validators 1")
+            program("testnet save before")
+            program("testnet add later --validator")
+            program("testnet load before")
+            status = program.status("testnet/later")
+            self.assertEqual((status["ready"], status["validator"]), (True, False), status)
+            self.assertEqual(program("query members")["members"], [status["public_key"]])
+
     def test_save_and_load_work_without_a_quorum(self) -> None:
         with sandbox(binary()) as program:
             program.start_testnet("--validators 2")

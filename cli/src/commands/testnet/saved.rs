@@ -22,7 +22,7 @@ use crate::{
 };
 use clap::Args;
 use client::{Client, api, paths};
-use ledger::units::Height;
+use ledger::{keys::PublicKey, units::Height};
 use serde_json::{Value, json};
 use std::{fs::File, io::Write, time::Duration};
 
@@ -69,16 +69,7 @@ pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
     let saved = saved::prepare(&testnet, &args.name).inspect_err(discard)?;
     let was_running = ensure_running(context, &testnet).inspect_err(discard)?;
     let has_outside_peers = has_outside_peers(&testnet).inspect_err(discard)?;
-    let clients = || {
-        Vec::from_iter(
-            testnet
-                .members()
-                .iter()
-                .flatten()
-                .filter_map(running_client),
-        )
-    };
-    let before = super::add::private_members(&clients());
+    let before = super::add::private_members(&running_clients(&testnet));
     let admitted = |key| before.as_ref().is_none_or(|all| all.contains(&key));
     let validators = context.client().and_then(|client| validator_sets(&client));
     let validators = validators.inspect_err(discard)?.after_next;
@@ -100,16 +91,23 @@ pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
     saved::forget_abandoned_checkpoints(context.out, &stopped.members)?;
     note_in_logs(&stopped.members, &saved);
     stopped.add_running(&saved.running);
-    // A node that was added after the save is no member in the saved state.
-    let needs_admission = |member: &Member| {
-        let key = member.dir.key().map(|key| key.public_key());
-        key.is_ok_and(|key| validators.get(&key.address()).is_none() && admitted(key))
+    // A node that was added after the save is neither a member nor a validator in the saved state.
+    let key_of = |member: &Member| member.dir.key().ok().map(|key| key.public_key());
+    let was_validator = |key: PublicKey| validators.get(&key.address()).is_some();
+    let mut had_access = testnet.members()?;
+    had_access
+        .retain(|member| key_of(member).is_some_and(|key| admitted(key) || was_validator(key)));
+    let may_need_admission = |member: &mut Member| {
+        let was_saved = saved.running.contains(&member.name);
+        had_access.iter().any(|other| other.name == member.name)
+            && !(was_saved && key_of(member).is_some_and(was_validator))
     };
-    let late = Vec::from_iter(stopped.ready.extract_if(.., |m| needs_admission(m)));
+    let late = Vec::from_iter(stopped.ready.extract_if(.., may_need_admission));
     stopped.start(context, &testnet)?;
-    let members = testnet.members()?;
-    let mut others = members.iter().filter(|member| needs_admission(member));
-    let done = others.try_for_each(|member| super::add::admit(context, member, &clients()));
+    let done = match before {
+        Some(_) => admit_again(context, &testnet, &had_access),
+        None => Ok(()),
+    };
     let late = Vec::from_iter(late.iter().filter_map(running_client));
     if let Err(why) = done.and_then(|()| wait_until_ready(&late)) {
         let advice = context.advice("see `tintype status`");
@@ -123,6 +121,23 @@ pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
         );
     }
     Ok(())
+}
+
+/// Makes these nodes members of a private network, unless they are members or validators.
+fn admit_again(context: &Context, testnet: &Testnet, members: &[Member]) -> Result {
+    let validators = validator_sets(&context.client()?)?.after_next;
+    for member in members {
+        let address = member.dir.key()?.public_key().address();
+        if validators.get(&address).is_none() {
+            super::add::admit(context, member, &running_clients(testnet))?;
+        }
+    }
+    Ok(())
+}
+
+fn running_clients(testnet: &Testnet) -> Vec<Client> {
+    let members = testnet.members().unwrap_or_default();
+    members.iter().filter_map(running_client).collect()
 }
 
 /// Only a running node knows the present validators. Returns whether one ran already.
