@@ -29,6 +29,7 @@ const SUBSCRIBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// A connection whose direct stream has failed is replaced from this age on.
 const STREAM_TIMEOUT: Duration = Duration::from_secs(20);
 /// With more peers, their links are published once per tick, because each greeting changes them.
+/// Further configured peers are also not asked for addresses when they connect.
 const FEW_PEERS: usize = 16;
 /// A peer of another chain stays connected for this time, so that it can also detect the mismatch, and the operators of
 /// both sides are informed.
@@ -333,7 +334,7 @@ impl Task {
             self.connection_events.connected(peer);
             self.connection_events.flush(&self.events);
             self.dialing.on_connected(&id);
-            // A long list of configured peers would all give the same answer.
+            // Many configured peers mostly know the same addresses.
             if self.connections.0.len() <= FEW_PEERS || !self.dialing.is_configured(&id) {
                 self.ask_for_peers(id);
             }

@@ -13,8 +13,8 @@
 //!   A follower asks on in turn. A validator that is down costs nothing.
 //! - A set of votes is large, and most validators have its votes. So each node passes it to a few.
 //! - While a validator keeps gaining links to other validators, it is still dialling, and greets
-//!   nobody. It would recruit relays for each missing link, and rounds that must fail would take
-//!   the processor from the handshakes.
+//!   nobody. Otherwise it would recruit relays for each missing link, and failing rounds would use
+//!   the CPU time that the handshakes need.
 //! - Only a few peers are served that are neither validators nor configured.
 //!
 //! # Faulty validators
