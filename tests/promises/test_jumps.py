@@ -72,11 +72,7 @@ class TrustedBlock(Line):
         eventually("the relay has jumped or refused", has_decided)
         self.assertLess(self.net.height("relay"), self.height)
 
-    def test_a_returning_node_jumps_only_over_the_right_block_and_records_the_check(self):
-        self.start("relay", self.wrong)
-        self.assert_waits_for_trusted_block()
-        self.assertEqual(self.program.status("relay")["remedies"][0]["kind"], "fix_files")
-
+    def assert_end_learns_of_lag(self):
         # The relay knows that it is behind, and the node that depends on it must learn that, even
         # if its blocks would be recent enough for an idle chain.
         self.program.configure("end", "idle_block_interval_ms = 30", "idle_block_interval_ms = 600000")
@@ -92,10 +88,28 @@ class TrustedBlock(Line):
         eventually("the end knows of the lag", knows_of_lag)
         self.assertEqual(answers, {503})
 
+    def test_a_returning_node_jumps_only_over_the_right_block_and_records_the_check(self):
+        self.start("relay", self.wrong)
+        self.assert_waits_for_trusted_block()
+        self.assertEqual(self.program.status("relay")["remedies"][0]["kind"], "fix_files")
+
+        self.assert_end_learns_of_lag()
+
         self.net.stop("relay")
         self.start("relay", self.right)
         self.await_ready("end")
         self.assertTrue((self.program.folder / f"relay/validators/headers/{self.height}").exists())
+
+    def test_a_node_is_not_ready_behind_a_quorum_that_is_catching_up(self):
+        self.net.stop("a")
+        # The two swap their keys, so the relay is the only validator.
+        files = [self.program.folder / name / "key" for name in ("a", "relay")]
+        for file, key in zip(files, [file.read_bytes() for file in reversed(files)], strict=True):
+            file.write_bytes(key)
+        self.start("a")
+        self.start("relay", self.wrong)
+        self.assert_waits_for_trusted_block()
+        self.assert_end_learns_of_lag()
 
     def test_a_new_node_that_starts_before_its_peer_does_not_jump_over_a_wrong_block(self):
         self.net.stop("a")

@@ -74,7 +74,7 @@ pub fn obstacle(observed: &Observations) -> Option<String> {
                 .into(),
         );
     }
-    if observed.is_sole_validator {
+    if observed.is_sole_validator && !observed.is_left_behind {
         return observed
             .no_snapshot
             .clone()
@@ -179,6 +179,9 @@ mod tests {
         );
         observed.has_next = true;
         assert_mentions(&observed, "no peer sends block 7");
+        observed.is_sole_validator = true;
+        assert_mentions(&observed, "no peer sends block 7");
+        observed.is_sole_validator = false;
         observed.is_left_behind = false;
         assert_eq!(obstacle(&observed), None, "blocks come");
         observed.executes_blocks = false;

@@ -4,9 +4,6 @@
 //! its peers for the highest certified header that they know of. The clock decides only when to
 //! ask: the node counts as behind once it has verified such a header. Earlier releases answer that
 //! they have none.
-//!
-//! A node that is connected to a quorum does not ask, because some of those peers have signed the
-//! last block. Its requests would only add load when slow processors delay the blocks.
 
 use super::{branches::is_abandoned, statuses::HEAD_BYTES_MAX};
 use crate::runtime::{
@@ -25,7 +22,7 @@ pub const HIGHEST_KNOWN: Height = Height(u64::MAX);
 /// may be busy.
 const AGE_MAX: Duration = Duration::from_secs(2);
 const ASK_EVERY: Duration = Duration::from_millis(500);
-/// While the pause of an idle chain could explain the age, a node asks only in each such round.
+/// Unless a block is overdue, a node asks again at one height only in each such round.
 const ROUNDS_PER_REPEAT: usize = 10;
 const PEERS_PER_ROUND: usize = 2;
 /// In the first round, a relay may not have heard from its own relay yet.
@@ -58,12 +55,14 @@ pub async fn watch(services: &Services) -> Infallible {
             let gets_blocks = tip.has_committed() && services.chain.stalled().is_none();
             (gets_blocks, age_of(&tip), tip.height)
         };
+        // Beside a quorum, a late block usually means slow processors, and requests would add load.
+        let is_overdue = age > services.chain.idle.saturating_add(AGE_MAX)
+            && !services.driver.read(|core, _| core.reaches_quorum());
         let is_due = asked_at != height
-            || age > services.chain.idle.saturating_add(AGE_MAX)
+            || is_overdue
             || rounds < ROUNDS_UNTIL_READY
             || rounds.is_multiple_of(ROUNDS_PER_REPEAT);
-        let reaches_quorum = || services.driver.read(|core, _| core.reaches_quorum());
-        if gets_blocks && age > AGE_MAX && is_due && !reaches_quorum() {
+        if gets_blocks && age > AGE_MAX && is_due {
             asked_at = height;
             let peers = services.heads.all();
             turn = (turn + PEERS_PER_ROUND) % peers.len().max(1);
