@@ -130,6 +130,17 @@ class OutsideNodes(unittest.TestCase):
             self.assertEqual((status["ready"], status["validator"]), (True, False), status)
             self.assertEqual(program("query members")["members"], [status["public_key"]])
 
+    def test_a_node_that_was_added_while_the_testnet_was_open_is_admitted_to_the_private_copy(self) -> None:
+        with sandbox(binary()) as program:
+            program.start_testnet("--private --validators 1")
+            program("testnet save private")
+            program("tx network open --yes")
+            program("testnet add later")
+            program("testnet load private")
+            status = program.status("testnet/later")
+            self.assertTrue(status["ready"], status)
+            self.assertEqual(program("query members")["members"], [status["public_key"]])
+
     def test_save_and_load_work_without_a_quorum(self) -> None:
         with sandbox(binary()) as program:
             program.start_testnet("--validators 2")

@@ -98,16 +98,13 @@ pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
     had_access
         .retain(|member| key_of(member).is_some_and(|key| admitted(key) || was_validator(key)));
     let may_need_admission = |member: &mut Member| {
-        let was_saved = saved.running.contains(&member.name);
+        let was_saved = saved.running.is_empty() || saved.running.contains(&member.name);
         had_access.iter().any(|other| other.name == member.name)
             && !(was_saved && key_of(member).is_some_and(was_validator))
     };
     let late = Vec::from_iter(stopped.ready.extract_if(.., may_need_admission));
     stopped.start(context, &testnet)?;
-    let done = match before {
-        Some(_) => admit_again(context, &testnet, &had_access),
-        None => Ok(()),
-    };
+    let done = admit_again(context, &testnet, &had_access);
     let late = Vec::from_iter(late.iter().filter_map(running_client));
     if let Err(why) = done.and_then(|()| wait_until_ready(&late)) {
         let advice = context.advice("see `tintype status`");
@@ -125,6 +122,9 @@ pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
 
 /// Makes these nodes members of a private network, unless they are members or validators.
 fn admit_again(context: &Context, testnet: &Testnet, members: &[Member]) -> Result {
+    if super::add::private_members(&running_clients(testnet)).is_none() {
+        return Ok(());
+    }
     let validators = validator_sets(&context.client()?)?.after_next;
     for member in members {
         let address = member.dir.key()?.public_key().address();
