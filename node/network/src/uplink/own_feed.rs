@@ -1,6 +1,6 @@
 //! Seals this node's own envelopes, and repairs their loss with announcements.
 
-use super::{NewEnvelope, Uplink};
+use super::{NewEnvelope, Uplink, pace::CREDIT_STEP};
 use crate::{
     feed::FeedPosition,
     greeting::Needs,
@@ -39,7 +39,12 @@ impl Uplink {
             self.collected_epoch = epoch;
         }
         for transaction in transactions {
-            self.collected_bytes += transaction.encoded_bytes();
+            let bytes = transaction.encoded_bytes();
+            // The others need not wait until the credit covers a large one.
+            if self.released() + bytes > self.credit && bytes > CREDIT_STEP {
+                self.flush(now);
+            }
+            self.collected_bytes += bytes;
             self.collected.push(transaction);
             if self.collected_bytes >= FILL_BYTES
                 || self.collected.len() >= ENVELOPE_TRANSACTIONS_MAX

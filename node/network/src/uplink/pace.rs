@@ -16,7 +16,7 @@ use std::{cmp::Reverse, time::Duration};
 
 /// The replica hears of a credit when it has changed by this much, so that an envelope has several
 /// transactions. It must be less than the smallest window, or the last change may never be told.
-const CREDIT_STEP: u64 = WINDOW_BYTES_MIN * 3 / 4;
+pub(super) const CREDIT_STEP: u64 = WINDOW_BYTES_MIN * 3 / 4;
 /// Whatever peers acknowledge, each block adds this to the credit for each millisecond since the
 /// last one. It is less than any link carries.
 const CREDIT_PER_MS: u64 = 4;

@@ -178,6 +178,15 @@ fn no_peer_gets_a_whole_large_envelope_before_a_quorum_has_most_of_it() {
 }
 
 #[test]
+fn a_payment_does_not_wait_for_the_large_transaction_that_is_released_after_it() {
+    let mut scene = Scene::direct();
+    let transactions = vec![scene.transaction(1), scene.transaction(200)];
+    scene.sender.add(transactions, Height(0), scene.now);
+    scene.advance(COLLECT);
+    assert_eq!(scene.acknowledge(&[2]), [2]);
+}
+
+#[test]
 fn silent_peers_hold_nothing_back_for_long() {
     let mut scene = Scene::direct();
     scene.add(200);
