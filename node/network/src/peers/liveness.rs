@@ -80,14 +80,16 @@ impl Peer {
     }
 
     /// When it becomes late and when silent, unless it acknowledges a probe.
-    fn deadlines(&self, is_congested: bool) -> Option<(Duration, Duration)> {
+    fn deadlines(&self, is_congested: bool, votes: bool) -> Option<(Duration, Duration)> {
         let (owes_since, timeout) = (self.sender.window.waits_since()?, self.liveness.timeout());
         // What it sends shows that it is alive, but excuses a missing acknowledgement only for a while.
         let since = self
             .liveness
             .heard_at
             .clamp(owes_since, owes_since + 3 * ROUND_TRIP_MAX);
-        let allowance = ROUND_TRIP_MAX * u32::from(is_congested);
+        let has_queue = is_congested || self.sender.peer_backlog.is_set();
+        let holds_up_chain = votes && self.leads_to_validator();
+        let allowance = ROUND_TRIP_MAX * u32::from(has_queue && !holds_up_chain);
         Some((since + timeout / 2, since + timeout + allowance))
     }
 }
@@ -124,8 +126,7 @@ impl Peers {
 
     /// Renews the judgements, and requests probes. Returns whether roles must be assigned anew.
     pub fn review(&mut self, now: Duration) -> bool {
-        // A validator allows nothing for it, because the chain would wait that much longer.
-        let is_congested = !self.votes() && self.all().any(Peer::shows_congestion);
+        let (is_congested, votes) = (self.all().any(Peer::shows_congestion), self.votes());
         let watch = &mut self.watch;
         watch.is_congested = is_congested;
         let expected_since = watch
@@ -140,7 +141,7 @@ impl Peers {
                 .returned_at
                 .take_if(|at| now >= *at + CATCHES_UP_WITHIN);
             watch.has_changed |= before != (known.suspected_at, known.returned_at);
-            match peer.deadlines(is_congested) {
+            match peer.deadlines(is_congested, votes) {
                 None => {
                     let is_quiet = Some(peer.liveness.heard_at) < expected_since;
                     peer.sender.wants_probe |= is_quiet && peer.is_relied_on();
@@ -188,7 +189,8 @@ impl Peers {
     pub fn next_review(&self, now: Duration) -> Option<Duration> {
         let owing = self.all().filter(|peer| !peer.is_silent());
         let next_survey = self.watch.surveyed_at + TIMEOUT_MIN;
-        let deadlines = owing.filter_map(|peer| peer.deadlines(self.watch.is_congested));
+        let votes = self.votes();
+        let deadlines = owing.filter_map(|peer| peer.deadlines(self.watch.is_congested, votes));
         deadlines
             .flat_map(|(late_at, silent_at)| [late_at, late_at.max(next_survey), silent_at])
             .filter(|at| *at > now)

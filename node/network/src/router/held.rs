@@ -13,6 +13,7 @@ use replica::message::{Message, SignedVote};
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
+    time::Duration,
 };
 
 /// Two rounds of the largest set. Older rounds live on in sets.
@@ -25,10 +26,11 @@ pub(super) struct HeldMessage {
     pub signer: Option<Address>,
     /// Whether it came from its signer. Then other nodes may have got something else.
     pub is_first_hand: bool,
+    pub held_at: Duration,
 }
 
 impl HeldMessage {
-    pub fn new(message: Message, from: Option<Address>) -> Self {
+    pub fn new(message: Message, from: Option<Address>, now: Duration) -> Self {
         let signer = match &message {
             Message::Vote(signed) => Some(signed.vote.validator),
             Message::Proposal(signed, _) => Some(signed.proposal.proposer),
@@ -38,6 +40,7 @@ impl HeldMessage {
             packet: Arc::new(Packet::Message(message)),
             signer,
             is_first_hand: signer.is_some() && signer == from,
+            held_at: now,
         }
     }
 

@@ -83,7 +83,7 @@ impl Decision {
     }
 
     fn messages(&self) -> Vec<HeldMessage> {
-        let votes = HeldMessage::new(self.votes(), None);
+        let votes = HeldMessage::new(self.votes(), None, Duration::ZERO);
         self.proposal.iter().cloned().chain([votes]).collect()
     }
 }
@@ -332,7 +332,7 @@ impl Router {
         now: Duration,
     ) -> (HeldMessage, bool) {
         let about = message.height();
-        let held = HeldMessage::new(message, from);
+        let held = HeldMessage::new(message, from, now);
         let is_near = self
             .height
             .is_some_and(|at| about == at || about == at.next());

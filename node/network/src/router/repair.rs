@@ -28,6 +28,8 @@ const DOUBT_RELAYS_AFTER: u32 = 4;
 const DOUBT_RELAYS_FOR: Duration = Duration::from_secs(30);
 /// A peer gets messages again at most this often, and fewer at once than may wait there.
 pub(super) const REPEAT_PAUSE: Duration = Duration::from_millis(200);
+/// A proposal is large, and may wait this long on a busy link. A second copy would only add to that.
+const PROPOSAL_IN_FLIGHT_MAX: Duration = Duration::from_secs(1);
 const REPEATED_VOTES_MAX: usize = 448;
 
 #[derive(Debug, Default)]
@@ -131,6 +133,12 @@ impl Router {
         let mut messages: Vec<_> = decision.flat_map(Decision::messages).collect();
         let held = self.held.get(&height).into_iter().flat_map(HeldHeight::all);
         messages.extend(held.filter(|held| held.signer != Some(address)).cloned());
+        messages.retain(|held| {
+            let was_sent = held
+                .signer
+                .is_some_and(|signer| peer.served.contains(&signer));
+            !(was_sent && held.proposed().is_some() && now < held.held_at + PROPOSAL_IN_FLIGHT_MAX)
+        });
         let voters = &self.voters[usize::from(Some(height) > self.height)];
         messages.retain(|held| !held.is_in(summary, voters));
         self.send_again(peers, address, messages);
