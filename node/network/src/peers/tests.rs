@@ -101,6 +101,17 @@ fn a_frozen_source_is_silent_after_half_a_second_and_fit_again_after_it_answers(
 }
 
 #[test]
+fn a_source_whose_uplink_is_congested_gets_a_second_more() {
+    let mut watched = Watched::new();
+    let now = watched.now;
+    watched.source().sender.peer_backlog.record(true, now);
+    watched.run(1_300, &[7], true);
+    assert_eq!(watched.source().standing(), Standing::Late);
+    watched.run(200, &[7], true);
+    assert_eq!(watched.source().standing(), Standing::Silent);
+}
+
+#[test]
 fn a_survey_covers_fewer_peers_if_they_are_slow() {
     for (round_trip, expected) in [(MS, 20), (100 * MS, 3)] {
         let mut watched = Watched::new();

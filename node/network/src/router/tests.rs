@@ -338,6 +338,19 @@ fn a_stuck_validator_gets_the_votes_and_the_block_that_it_was_denied() {
 }
 
 #[test]
+fn a_proposal_is_not_sent_again_while_it_may_still_wait_on_a_link() {
+    let mut routers = Routers::all_validators();
+    let command = NetworkCommand::Broadcast(proposal());
+    routers.step(1, NetworkInput::Command(command));
+    routers.effects.clear();
+    (2..=4).for_each(|node| routers.broadcast(node, &vote(node, None)));
+    routers.wait(STUCK_AFTER);
+    assert!(routers.receivers(&proposal()).is_empty());
+    (0..3).for_each(|_| routers.wait(STUCK_PAUSE_MAX));
+    assert!(routers.receivers(&proposal()).contains(&3));
+}
+
+#[test]
 fn a_stuck_validator_gets_a_block_that_it_has_when_it_is_proposed_again() {
     for protocol in [9, 10] {
         let mut routers = Routers::default();
