@@ -7,7 +7,7 @@ mod distant_load;
 fn two_hundred_nodes_commit_under_load() {
     let report = distant_load::run(175, 25, 0, 100);
     assert!(report.gap_ms_max <= 3_000, "{report:?}");
-    // The count includes the heights before and after the load. One round fails there.
+    // The count includes the heights before and after the load.
     assert!(report.failed_rounds <= 1, "{report:?}");
 }
 

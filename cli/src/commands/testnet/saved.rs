@@ -98,6 +98,7 @@ pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
     had_access
         .retain(|member| key_of(member).is_some_and(|key| admitted(key) || was_validator(key)));
     let may_need_admission = |member: &mut Member| {
+        // If the copy names no running nodes, any validator may have been in it.
         let was_saved = saved.running.is_empty() || saved.running.contains(&member.name);
         had_access.iter().any(|other| other.name == member.name)
             && !(was_saved && key_of(member).is_some_and(was_validator))

@@ -40,7 +40,7 @@ impl Uplink {
         }
         for transaction in transactions {
             let bytes = transaction.encoded_bytes();
-            // The others need not wait until the credit covers a large one.
+            // Otherwise the collected transactions would wait until the credit covers this large one.
             if self.released() + bytes > self.credit && bytes > CREDIT_STEP {
                 self.flush(now);
             }

@@ -22,7 +22,7 @@ pub const HIGHEST_KNOWN: Height = Height(u64::MAX);
 /// may be busy.
 const AGE_MAX: Duration = Duration::from_secs(2);
 const ASK_EVERY: Duration = Duration::from_millis(500);
-/// A node asks again at one height in each such round, or in all while a relay may be stuck.
+/// While its height stays the same, a node repeats the question at least once in this many rounds.
 const ROUNDS_PER_REPEAT: usize = 10;
 const PEERS_PER_ROUND: usize = 2;
 /// In the first round, a relay may not have heard from its own relay yet.
