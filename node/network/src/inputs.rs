@@ -13,7 +13,7 @@ use crate::{
 use ledger::{hash::TxId, keys::PublicKey, state::entries::ValidatorSets};
 use replica::{
     Input, NetworkCommand,
-    message::{GossipNotice, Message},
+    message::{LinkNotice, Message},
 };
 use std::{sync::Arc, time::Duration};
 
@@ -260,7 +260,7 @@ impl NetworkCore {
     fn receive_notice(
         &mut self,
         peer: PublicKey,
-        notice: GossipNotice,
+        notice: LinkNotice,
         now: Duration,
     ) -> Option<Input> {
         let link = &mut self.peers.get_mut(&peer)?.sender;
@@ -273,7 +273,7 @@ impl NetworkCore {
         match notice {
             // A peer without links to a quorum cannot repair a loss beyond this node, and no block
             // with the transaction would pass. So this node announces it in turn.
-            GossipNotice::Have(ids) if is_for_replica => {
+            LinkNotice::Have(ids) if is_for_replica => {
                 let is_repeated = !self
                     .peers
                     .get(&peer)?
@@ -284,7 +284,7 @@ impl NetworkCore {
                     is_repeated,
                 })
             }
-            GossipNotice::Want(ids) if is_for_replica => Some(Input::Wanted { peer, ids }),
+            LinkNotice::Want(ids) if is_for_replica => Some(Input::Wanted { peer, ids }),
             _ => None,
         }
     }
@@ -303,7 +303,7 @@ impl NetworkCore {
                 }
                 self.router.broadcast(&self.peers, message, now);
             }
-            NetworkCommand::Gossip {
+            NetworkCommand::Release {
                 transactions,
                 epoch,
             } => {

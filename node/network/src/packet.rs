@@ -8,7 +8,7 @@ use ledger::{
     units::{Height, Round, TimestampMs},
     validators::VALIDATORS_MAX,
 };
-use replica::message::{GossipNotice, MESSAGE_BYTES_MAX, Message, NOTICE_IDS_MAX};
+use replica::message::{LinkNotice, MESSAGE_BYTES_MAX, Message, NOTICE_IDS_MAX};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,7 +32,7 @@ pub enum Packet {
         /// The blocks whose proposals it has.
         blocks: Vec<BlockHash>,
     },
-    Notice(GossipNotice),
+    Notice(LinkNotice),
     /// The sender's height makes no progress, and it asks for the messages that it lacks.
     Holds(HeldSummary),
     Heartbeat(Heartbeat),

@@ -225,8 +225,8 @@ pub enum NetworkCommand {
     /// All that is missing of the current height's blocks. It replaces the previous list.
     FetchProposed(Vec<MissingData>),
     FetchBlocks(MissingBlocks),
-    /// Gossip these transactions of this node's clients. It had committed the snapshot height `epoch` last when it accepted them.
-    Gossip {
+    /// Add these transactions of this node's clients to its feed. It had committed the snapshot height `epoch` last when it accepted them.
+    Release {
         transactions: Vec<VerifiedTransaction>,
         epoch: Height,
     },

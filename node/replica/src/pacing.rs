@@ -111,7 +111,7 @@ impl Replica {
                 self.allow_proposing(transaction.clone());
             }
         }
-        self.send(NetworkCommand::Gossip {
+        self.send(NetworkCommand::Release {
             transactions,
             epoch,
         });

@@ -221,7 +221,7 @@ impl Simulation {
                 self.check_signed_once(message)?;
                 self.overhear(node, message);
             }
-            NetworkCommand::Gossip {
+            NetworkCommand::Release {
                 transactions,
                 epoch,
             } => {

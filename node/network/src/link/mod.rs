@@ -17,7 +17,7 @@ use crate::{
 };
 use flag::{EXPIRES_AFTER, Flag};
 use ledger::{hash::Address, keys::PublicKey};
-use replica::message::GossipNotice;
+use replica::message::LinkNotice;
 use std::{
     collections::{BTreeMap, VecDeque},
     ops::Range,
@@ -347,17 +347,17 @@ impl PacedLink {
     }
 
     /// Handles a notice of the peer. Returns whether the replica must answer it.
-    pub fn receive(&mut self, notice: &GossipNotice, now: Duration) -> bool {
+    pub fn receive(&mut self, notice: &LinkNotice, now: Duration) -> bool {
         match notice {
-            GossipNotice::Pause(is_paused) => self.paused.record(*is_paused, now),
-            GossipNotice::Backlog(has_backlog) => self.peer_backlog.record(*has_backlog, now),
+            LinkNotice::Pause(is_paused) => self.paused.record(*is_paused, now),
+            LinkNotice::Backlog(has_backlog) => self.peer_backlog.record(*has_backlog, now),
             // Each one takes the replica's time. An honest peer sends half as many.
-            GossipNotice::Have(_) if now < self.next_announcement => {}
-            GossipNotice::Have(_) => {
+            LinkNotice::Have(_) if now < self.next_announcement => {}
+            LinkNotice::Have(_) => {
                 self.next_announcement = now + REPEAT_EVERY;
                 return true;
             }
-            GossipNotice::Want(_) => return std::mem::take(&mut self.may_ask),
+            LinkNotice::Want(_) => return std::mem::take(&mut self.may_ask),
         }
         false
     }
@@ -366,7 +366,7 @@ impl PacedLink {
         self.requested.push_back(envelope);
     }
 
-    pub fn notice(&mut self, notice: GossipNotice) -> Transmission {
+    pub fn notice(&mut self, notice: LinkNotice) -> Transmission {
         self.window.record_sent(size_of_val(notice.ids()) as u64);
         Transmission::Packet(Packet::Notice(notice).into())
     }

@@ -5,7 +5,7 @@ use super::{
     Receiver, SealedEnvelope, SendContext, Transmission, log::LogEntry,
 };
 use crate::{feed::FeedId, packet::Packet};
-use replica::message::GossipNotice;
+use replica::message::LinkNotice;
 use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
 impl PacedLink {
@@ -37,7 +37,7 @@ impl PacedLink {
         self.watch_backlog(is_waiting, now);
         let has_backlog = self.backlog.is_some() || receiver.has_waiting_transactions;
         if self.told_backlog.take_notice(has_backlog, now) {
-            let notice = self.notice(GossipNotice::Backlog(has_backlog));
+            let notice = self.notice(LinkNotice::Backlog(has_backlog));
             context.out.push((receiver.key, notice));
         }
     }

@@ -112,6 +112,18 @@ fn a_source_whose_uplink_is_congested_gets_a_second_more() {
 }
 
 #[test]
+fn a_validator_does_not_wait_longer_for_a_congested_relay_of_its_votes() {
+    let mut watched = Watched::new();
+    let (now, own) = (watched.now, key(1).address());
+    watched.peers.own = own;
+    let source = watched.source();
+    source.votes.served.insert(own);
+    source.sender.peer_backlog.record(true, now);
+    watched.run(500, &[7], true);
+    assert_eq!(watched.source().standing(), Standing::Silent);
+}
+
+#[test]
 fn a_survey_covers_fewer_peers_if_they_are_slow() {
     for (round_trip, expected) in [(MS, 20), (100 * MS, 3)] {
         let mut watched = Watched::new();

@@ -43,7 +43,7 @@ use ledger::{
     units::Height,
 };
 use pace::{RoomReport, validators_backlog};
-use replica::{Pace, message::GossipNotice};
+use replica::{Pace, message::LinkNotice};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// A peer that is further behind skips items, and fetches blocks. It is long enough for a follower
@@ -300,7 +300,7 @@ impl Uplink {
                 };
                 let link = &mut peer.sender;
                 if link.asked_to_pause.take_notice(self.is_behind, now) {
-                    let notice = link.notice(GossipNotice::Pause(self.is_behind));
+                    let notice = link.notice(LinkNotice::Pause(self.is_behind));
                     context.out.push((receiver.key, notice));
                 }
                 let before = context.spare_in_flight;

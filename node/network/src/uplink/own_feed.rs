@@ -14,7 +14,7 @@ use ledger::{
     transaction::VerifiedTransaction,
     units::Height,
 };
-use replica::message::{GossipNotice, REPEATED_BYTES_MAX};
+use replica::message::{LinkNotice, REPEATED_BYTES_MAX};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// An envelope is sealed when its transactions have this many bytes.
@@ -166,7 +166,7 @@ impl Uplink {
             };
             link.may_ask = true;
             link.announced_at = now;
-            let notice = link.notice(GossipNotice::Have(ids[..count].to_vec()));
+            let notice = link.notice(LinkNotice::Have(ids[..count].to_vec()));
             self.outgoing.direct.push((peer.link.key, notice));
         }
     }
@@ -180,7 +180,7 @@ impl Uplink {
 
     /// Asks a peer for transactions that it has announced.
     pub fn ask(&mut self, peer: &mut Peer, ids: Vec<TxId>) {
-        let notice = peer.sender.notice(GossipNotice::Want(ids));
+        let notice = peer.sender.notice(LinkNotice::Want(ids));
         self.outgoing.direct.push((peer.link.key, notice));
     }
 }

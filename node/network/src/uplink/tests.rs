@@ -87,7 +87,7 @@ impl Scene {
         self.link(number).end_answer(number.into());
     }
 
-    fn receive(&mut self, number: u8, notice: &GossipNotice) -> bool {
+    fn receive(&mut self, number: u8, notice: &LinkNotice) -> bool {
         let now = self.now;
         self.link(number).receive(notice, now)
     }
@@ -196,7 +196,7 @@ fn silent_peers_hold_nothing_back_for_long() {
 
     let mut scene = Scene::direct();
     scene.add(200);
-    (2..=4).for_each(|number| _ = scene.receive(number, &GossipNotice::Pause(true)));
+    (2..=4).for_each(|number| _ = scene.receive(number, &LinkNotice::Pause(true)));
     let mut credits = Vec::new();
     for _ in 0..4 {
         scene.sender.earn_credit(&scene.peers, scene.now);
@@ -229,7 +229,7 @@ fn peers_that_acknowledge_very_slowly_cannot_stop_the_credit() {
 fn a_pause_ends_if_the_peer_does_not_repeat_it() {
     let mut scene = Scene::direct();
     scene.acknowledge(&[2, 3, 4]);
-    scene.receive(2, &GossipNotice::Pause(true));
+    scene.receive(2, &LinkNotice::Pause(true));
     scene.advance(5000 * MS);
     scene.add(1);
     assert_eq!(scene.acknowledge(&[2, 3, 4]), [2, 3, 4]);
@@ -251,12 +251,12 @@ fn proposals_are_small_while_the_links_do_not_answer() {
 fn a_peer_that_catches_up_gets_nothing_and_does_not_set_the_pace() {
     let mut scene = Scene::direct();
     for number in [3, 4] {
-        scene.receive(number, &GossipNotice::Pause(true));
+        scene.receive(number, &LinkNotice::Pause(true));
     }
     scene.add(200);
     assert_eq!(scene.acknowledge(&[2]), [2]);
     assert_eq!(scene.unread_bytes(3), 0);
-    scene.receive(3, &GossipNotice::Pause(false));
+    scene.receive(3, &LinkNotice::Pause(false));
     scene.add(1);
     assert_eq!(scene.acknowledge(&[2, 3]), [2, 3]);
 }
@@ -385,7 +385,7 @@ fn what_a_follower_has_sent_to_a_validator_is_not_sent_there_again() {
 fn a_peer_gets_what_it_asks_for_once_for_each_announcement() {
     let mut scene = Scene::direct();
     let pending = vec![(Height(0), scene.transaction(1))];
-    let want = GossipNotice::Want(vec![pending[0].1.id()]);
+    let want = LinkNotice::Want(vec![pending[0].1.id()]);
     assert!(!scene.receive(2, &want));
     scene
         .sender

@@ -128,14 +128,14 @@ impl Message {
     }
 }
 
-/// The most ids in a [`GossipNotice`].
+/// The most ids in a [`LinkNotice`].
 pub const NOTICE_IDS_MAX: usize = 1024;
 /// The bytes of transactions after which no further one is sent again at the same time.
 pub const REPEATED_BYTES_MAX: u64 = 256 << 10;
 
-/// What a node tells one peer about the gossip of transactions between them.
+/// What a node tells one peer about the transactions on their link.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum GossipNotice {
+pub enum LinkNotice {
     /// The sender has sent these transactions a while ago, and they are still pending.
     Have(Vec<TxId>),
     /// The sender lacks these of them.
@@ -146,7 +146,7 @@ pub enum GossipNotice {
     Backlog(bool),
 }
 
-impl GossipNotice {
+impl LinkNotice {
     pub fn ids(&self) -> &[TxId] {
         match self {
             Self::Have(ids) | Self::Want(ids) => ids,

@@ -35,7 +35,7 @@ fn only_what_the_mempool_accepts_goes_further() {
     assert!(sent(Forwarding::Keep).is_empty());
     assert!(matches!(
         &sent(Forwarding::Adopt)[..],
-        [NetworkCommand::Gossip { transactions, .. }] if *transactions == accepted
+        [NetworkCommand::Release { transactions, .. }] if *transactions == accepted
     ));
     assert!(matches!(
         &sent(Forwarding::PassOn(follower.public_key()))[..],
