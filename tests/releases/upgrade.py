@@ -15,7 +15,7 @@ from load import Load
 from tintype import SecretKey
 
 # The protocol with which each release begins a chain.
-PROTOCOLS = {"1807688": 5, "d95cb58": 9, "c937a96": 10, "672a7a2": 11, "82478d4": 11, "cbafe69": 11}
+PROTOCOLS = {"1807688": 5, "d95cb58": 9, "c937a96": 10, "672a7a2": 11, "82478d4": 11, "cbafe69": 11, "bffdfee": 11}
 VALIDATORS = ("paris", "rome", "oslo", "bern")
 # `RELAY` is given the validators' addresses, and `OUTPOST` only that of `RELAY`.
 FOLLOWERS = RELAY, OUTPOST = "lyon", "nice"

@@ -23,7 +23,7 @@ T = TypeVar("T")
 
 ROOT = Path(__file__).resolve().parents[4]
 RELEASES = ROOT / "tests/releases"
-LAST_RELEASE = "cbafe69"
+LAST_RELEASE = "bffdfee"
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve()
 # Only a hang reaches this limit.
 TIMEOUT_SECONDS = 120
