@@ -31,7 +31,7 @@ ACROSS_PARTS = {
 }
 
 
-def folded(script: str) -> "Counter[str]":
+def folded(script: str) -> Counter[str]:
     """Counts the stacks in the output of `perf script`, each as `thread;outermost;...;innermost`."""
     stacks: Counter[str] = Counter()
     for sample in filter(str.strip, script.split("\n\n")):
@@ -41,7 +41,7 @@ def folded(script: str) -> "Counter[str]":
     return stacks
 
 
-def shares(stacks: "Counter[str]") -> dict[str, float]:
+def shares(stacks: Counter[str]) -> dict[str, float]:
     found = dict.fromkeys(PARTS, 0.0)
     for stack, samples in stacks.items():
         part = next(part for part, words in PARTS.items() if any(word in stack for word in words))
@@ -49,14 +49,14 @@ def shares(stacks: "Counter[str]") -> dict[str, float]:
     return found
 
 
-def shares_across(stacks: "Counter[str]") -> dict[str, float]:
+def shares_across(stacks: Counter[str]) -> dict[str, float]:
     return {
         work: sum(samples for stack, samples in stacks.items() if any(word in stack for word in words)) / stacks.total()
         for work, words in ACROSS_PARTS.items()
     }
 
 
-def stacks_during(chain: Chain, command: Sequence[str], hertz: int) -> "Counter[str]":
+def stacks_during(chain: Chain, command: Sequence[str], hertz: int) -> Counter[str]:
     assert shutil.which("perf"), "this needs `perf`: `apt-get install linux-perf`"
     data, nodes = chain.host.folder / "perf.data", ",".join(map(str, chain.pids()))
     record = ["perf", "record", "-q", "-F", str(hertz), "--call-graph", "dwarf,16384", "-p", nodes, "-o", str(data)]

@@ -81,7 +81,7 @@ def imported(nodes: Cluster, _seconds: int, limit_seconds: int = LIMIT_SECONDS) 
     return timed_import(nodes, IMPORT_ROWS, limit_seconds)
 
 
-def start_upload(sender: Host, receiver: Host, seconds: int) -> "subprocess.Popen[str]":
+def start_upload(sender: Host, receiver: Host, seconds: int) -> subprocess.Popen[str]:
     script = [sys.executable, "-B", str(Path(__file__).with_name("upload.py"))]
     sender.use_congestion_control("cubic")
     receiver.spawn([*script, "receive", receiver.address, str(seconds)], log="upload")
@@ -105,7 +105,7 @@ def shared_uplink(nodes: Cluster, _seconds: int) -> Figures:
 
 def begin_bench(
     run: Trial, seconds: int, uplink_mbit: float | None, rate: int | None = None, through: Sequence[Host] = ()
-) -> "subprocess.Popen[str]":
+) -> subprocess.Popen[str]:
     """Starts `bench`, by default through all validators. Begins the run when the first validator has its load."""
     nodes = run.nodes
     line = f"bench --seconds {seconds} {nodes.options(through or nodes.validators)}"
@@ -137,7 +137,7 @@ def begin_bench(
     return bench
 
 
-def end_bench(run: Trial, bench: "subprocess.Popen[str]") -> int:
+def end_bench(run: Trial, bench: subprocess.Popen[str]) -> int:
     """Records the rate, the latency and the gap. Returns how many transactions the blocks contain."""
     has_exited = run.attempt(lambda: run.until("`bench` exits", lambda: bench.poll() is not None))
     run.nodes.client.stop(bench, signal.SIGKILL)

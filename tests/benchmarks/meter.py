@@ -10,11 +10,8 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TypeVar
 
 from harness.hosts import ENV, Host, Words
-
-T = TypeVar("T")
 
 # Only a hang reaches this limit: `tintype bench` runs for an hour at most.
 COMMAND_SECONDS_MAX = 4000
@@ -76,7 +73,7 @@ class Counters:
     # Those of the first node.
     threads: dict[str, float]
 
-    def __sub__(self, earlier: "Counters") -> "Counters":
+    def __sub__(self, earlier: Counters) -> Counters:
         totals = {name: value - getattr(earlier, name) for name, value in vars(self).items() if name != "threads"}
         # A name's sum falls when one of its threads ends.
         threads = {name: max(value - earlier.threads.get(name, 0), 0) for name, value in self.threads.items()}
@@ -87,7 +84,7 @@ def counters(pids: Sequence[int], blocks: float, transactions: float) -> Counter
     return Counters(time.monotonic(), blocks, transactions, cpu_seconds(pids), thread_seconds(pids[0]))
 
 
-def sampled(work: Callable[[], T], probe: Callable[[], Counters], seconds: int) -> tuple[T, list[Counters]]:
+def sampled[T](work: Callable[[], T], probe: Callable[[], Counters], seconds: int) -> tuple[T, list[Counters]]:
     """Probes while `work` runs, about ten times in `seconds`, and once more after it."""
     samples = []
     with ThreadPoolExecutor(1) as pool:

@@ -15,13 +15,10 @@ from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass, field
 from itertools import pairwise
 from statistics import median
-from typing import TypeVar
 
 from harness.cluster import Cluster
 from harness.hosts import ENV, Host, curl
 from results import Figures
-
-T = TypeVar("T")
 
 # These three are 1 or 0.
 STALLED, FAILED, PICTURE = "stalled", "failed", "picture complete"
@@ -104,7 +101,7 @@ class Trial:
     _validator_bytes_before: int
     figures: Figures = field(default_factory=lambda: {STALLED: 0, FAILED: 0, PICTURE: 0})
     begun: float = field(default_factory=time.monotonic)
-    _picture: "Future[None] | None" = None
+    _picture: Future[None] | None = None
 
     def begin(self, since: float | None = None, picture_delay_seconds: float = PICTURE_DELAY_SECONDS) -> None:
         """Starts the clock, now or at an earlier time, and requests a picture after the delay."""
@@ -112,7 +109,7 @@ class Trial:
         self.nodes.deadline = self.begun + self.limit_seconds
         self._picture = self.pool.submit(self._take_picture, picture_delay_seconds)
 
-    def attempt(self, work: Callable[[], T]) -> T | None:
+    def attempt[T](self, work: Callable[[], T]) -> T | None:
         """Returns `None` if the work has stalled or failed, and notes which."""
         try:
             return work()
@@ -131,7 +128,7 @@ class Trial:
     def note(self, text: str) -> None:
         print(f"\n  after {time.monotonic() - self.begun:.1f} s: {text}", file=sys.stderr)
 
-    def until(self, what: str, probe: Callable[[], T | None], pause_seconds: float = POLL_SECONDS) -> T:
+    def until[T](self, what: str, probe: Callable[[], T | None], pause_seconds: float = POLL_SECONDS) -> T:
         """Repeats `probe` while it fails or returns something false, but not beyond the deadline."""
         assert self.nodes.deadline
         while True:
@@ -174,7 +171,7 @@ class Trial:
     def record_gap(self, ended: float) -> None:
         self.figures[GAP] = longest_gap(self.blocks, self.begun, ended)
 
-    def pay_during(self, load: "Future[T]") -> None:
+    def pay_during[T](self, load: Future[T]) -> None:
         """Makes one payment after the other. One that times out counts with the time it has waited."""
         milliseconds = []
         time.sleep(PAYMENT_PAUSE_SECONDS)

@@ -1,6 +1,6 @@
 """Amounts in a unit, lists that are read as a whole, and periods that have not ended."""
 
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from bookkeeping import Books, address
 from harness.program import eventually, fetch, text_of
@@ -142,7 +142,7 @@ class Periods(Books):
         block = program(f"query block {program('tx transfer alice bob 5')['height']}")
         program("tx transfer alice bob 7")
         until = (
-            datetime.fromtimestamp(block["time"] // 1000, timezone.utc).strftime("%FT%T")
+            datetime.fromtimestamp(block["time"] // 1000, UTC).strftime("%FT%T")
             + f".{block['time'] % 1000:03}"
         )
         self.assert_has(program(f"query statement bob --until {until}"), closed=True, complete=True, closing=1_000_005)

@@ -4,7 +4,7 @@ import json
 import re
 import sqlite3
 from contextlib import closing
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 
 from bookkeeping import Books, address, payments
 from harness.program import ROOT, eventually, example, stop
@@ -177,7 +177,7 @@ class Years(Books):
         program(f"tx pay {self.save('early.csv', early)} --label early")
         self.assert_has(program("query statement alice"), complete=True, opening=1_000_000)
         program("snapshot take")
-        then = datetime.now(timezone.utc).isoformat(timespec="milliseconds")
+        then = datetime.now(UTC).isoformat(timespec="milliseconds")
         program("tx upgrade")
         program("tx fees --per-kib 3 --collector dave")
         self.mirror("whole.sqlite")

@@ -44,13 +44,13 @@ class Service:
         script += [f"cd {self.workdir}", f'exec setpriv {user} "$@"']
         return ["unshare", "--mount", "sh", "-ec", "\n".join(script), "sh", *map(str, self.words)]
 
-    def start(self, host: Host, log: str = "node") -> "subprocess.Popen[str]":
+    def start(self, host: Host, log: str = "node") -> subprocess.Popen[str]:
         return host.spawn(self.confined(host), self.env, log)
 
     def run(self, host: Host, stdin: str = "") -> str:
         return host.run(self.confined(host), self.env, stdin)
 
-    def attempt(self, host: Host) -> "subprocess.CompletedProcess[str]":
+    def attempt(self, host: Host) -> subprocess.CompletedProcess[str]:
         return host.attempt(self.confined(host), self.env)
 
 
@@ -148,7 +148,7 @@ class Pod:
         self.spec = self.workload["spec"]["template"]["spec"]
         self.security = self.spec["securityContext"]
 
-    def start(self) -> "subprocess.Popen[str]":
+    def start(self) -> subprocess.Popen[str]:
         self._prepare_volumes()
         for container in self.spec.get("initContainers", ()):
             self._service(container).run(self.host)

@@ -2,11 +2,11 @@
 
 import re
 import shutil
+import tomllib
 import unittest
 from collections.abc import Sequence
 from typing import Any
 
-import tomllib
 import yaml
 from harness.containers import container
 from harness.hosts import Host, network

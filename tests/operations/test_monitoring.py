@@ -16,7 +16,7 @@ FOLLOWERS = ["follower", "reader"]
 BOARD_VARIABLES = {"$job": "tintype", "$instance": ".*", "$__rate_interval": "5m"}
 
 
-def promtool(*words: str, text: str = "") -> "subprocess.CompletedProcess[str]":
+def promtool(*words: str, text: str = "") -> subprocess.CompletedProcess[str]:
     return subprocess.run(["promtool", *words], cwd=FILES, input=text, capture_output=True, text=True)
 
 

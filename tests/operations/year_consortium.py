@@ -11,7 +11,7 @@ from contextlib import ExitStack, closing
 from http import HTTPStatus
 from pathlib import Path
 from subprocess import PIPE
-from typing import Any, TypeVar
+from typing import Any
 
 import year_clients
 from harness.hosts import ENV, Host
@@ -21,8 +21,6 @@ from year_access import MEMBERS, Stranger, Vault, grant
 from year_clients import AGREES, CLIENTS, TOKENS_FILE, Record, Sent, acknowledged
 
 import tintype
-
-T = TypeVar("T")
 
 NAMES = ("paris", "rome", "oslo", "bern")
 HOSTS = (*NAMES, "office", *(f"new-{name}" for name in NAMES), "spare", "new-spare", "vault", "stranger")
@@ -39,7 +37,7 @@ BACKUP = Section("guide/recovery.md#run-a-backup")
 ROTATE = Section("guide/validators.md#rotate-a-key")
 
 
-def on_each(members: Iterable[Operator], action: Callable[[Operator], T]) -> list[T]:
+def on_each[T](members: Iterable[Operator], action: Callable[[Operator], T]) -> list[T]:
     with ThreadPoolExecutor() as pool:
         return list(pool.map(action, members))
 

@@ -2,8 +2,8 @@
 
 import json
 import shutil
-
 import tomllib
+
 from harness.program import ROOT, eventually
 from harness.scene import PAY, Network, Scene, addresses, damage
 

@@ -3,9 +3,9 @@
 import re
 import shutil
 import socket
+import tomllib
 import unittest
 
-import tomllib
 from harness.program import binary, eventually, fetch, sandbox
 
 

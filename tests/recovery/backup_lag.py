@@ -25,7 +25,7 @@ def time_commits(url: str, times: dict[int, float]) -> None:
                 times[event["height"]] = time.monotonic()
 
 
-def time_backup(backup: "subprocess.Popen[str]", times: dict[int, float]) -> None:
+def time_backup(backup: subprocess.Popen[str], times: dict[int, float]) -> None:
     for text in backup.stdout or ():
         now, line = time.monotonic(), json.loads(text)
         assert "error" not in line, line

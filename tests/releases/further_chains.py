@@ -56,7 +56,7 @@ def write(binary: Path, release: Path) -> None:
             pack(program.folder, release / file)
 
 
-def kill(process: "subprocess.Popen[str]") -> None:
+def kill(process: subprocess.Popen[str]) -> None:
     process.kill()
     process.wait()
 
@@ -80,7 +80,7 @@ def create_private(program: Program) -> None:
     program.configure(MAIN, "[http]", f"{signer}\n\n[http]")
 
 
-def start_private(program: Program) -> "dict[str, subprocess.Popen[str]]":
+def start_private(program: Program) -> dict[str, subprocess.Popen[str]]:
     """Starts the signer and both nodes, and waits for two blocks."""
     (address,) = re.findall(r'(?m)^\[signer\]\naddress = "(.+)"', (program.folder / MAIN / "tintype.toml").read_text())
     allowed = program(f"keys show --dir {MAIN}")["public_key"]
@@ -230,7 +230,7 @@ def write_joined(program: Program) -> Any:
     return {"invitation": invitation, "keys": keys, "members": members, "height": height}
 
 
-def knock(program: Program, node: str, line: str) -> "tuple[subprocess.Popen[str], str]":
+def knock(program: Program, node: str, line: str) -> tuple[subprocess.Popen[str], str]:
     """Starts a `join`, and waits until it asks to be admitted. Returns it, and the node's key."""
     log = program.folder / "command.log"
     log.unlink(missing_ok=True)
@@ -239,7 +239,7 @@ def knock(program: Program, node: str, line: str) -> "tuple[subprocess.Popen[str
     return process, program(f"keys show --dir {node}")["public_key"]
 
 
-def kill_between_chunks(program: Program, join: "subprocess.Popen[str]") -> None:
+def kill_between_chunks(program: Program, join: subprocess.Popen[str]) -> None:
     whole, deadline = len(chunks_of(program, MEMBER)), time.monotonic() + TIMEOUT_SECONDS
     # The download takes less time than a pause of `eventually`.
     while len(chunks_of(program, SYNCING)) < whole // 3:

@@ -8,12 +8,12 @@ import json
 import shutil
 import subprocess
 import time
+import tomllib
 import unittest
 from dataclasses import asdict, replace
 from itertools import islice
 from unittest import mock
 
-import tomllib
 from harness import fixtures
 from harness.program import RELEASES, TIMEOUT_SECONDS, binary, eventually, fetch, sandbox
 from protocol2 import FULL_NODES, RELEASE

@@ -61,7 +61,7 @@ class Mirror:
             is_true = self.is_undone() if code == "chain_went_back" else code == "other_chain" and self.is_far_behind()
             expect(is_excused or is_true, Promise.MIRROR, f"the mirror has ended at {self.cursor()}: {lines[-1:]}")
 
-    def connect(self) -> "closing[sqlite3.Connection]":
+    def connect(self) -> closing[sqlite3.Connection]:
         """Only reads, so that a mirror finds the files as its kill has left them."""
         return closing(sqlite3.connect(f"{self.file.as_uri()}?mode=ro", uri=True))
 

@@ -70,7 +70,7 @@ class Access:
     # The public key of each account whose first key has been replaced.
     keys: dict[str, str] = field(default_factory=dict)
 
-    def after(self, change: Any) -> "Access":
+    def after(self, change: Any) -> Access:
         match change:
             case {"add_member": key}:
                 return replace(self, members=self.members | {key})
@@ -165,12 +165,12 @@ class Model:
     movements: tuple[Movement, ...] = ()
 
     @classmethod
-    def first(cls, genesis: Any) -> "Model":
+    def first(cls, genesis: Any) -> Model:
         settings = Settings(genesis["parameters"]["entry_deposit"], genesis["parameters"]["operations_max"])
         access = Access("members" in genesis, frozenset(genesis.get("members", ())))
         return cls(genesis["protocol_version"], settings, settings, access=access).continued_by(genesis)
 
-    def continued_by(self, genesis: Any) -> "Model":
+    def continued_by(self, genesis: Any) -> Model:
         """The state with the validators and the further balances of a genesis."""
         model = self.copy()
         powers = {address_of(one["public_key"]): one["power"] for one in genesis["validators"]}
@@ -181,11 +181,11 @@ class Model:
             model._credit(account["address"], account["balance"])
         return model
 
-    def copy(self) -> "Model":
+    def copy(self) -> Model:
         tables: dict[str, Any] = {name: dict(value) for name, value in vars(self).items() if isinstance(value, dict)}
         return replace(self, **tables)
 
-    def next_block(self, protocol: int) -> "Model":
+    def next_block(self, protocol: int) -> Model:
         sets = (*self.validators[1:], self.validators[2])
         return replace(self.copy(), height=self.height + 1, protocol=protocol, settings=self.approved, validators=sets)
 

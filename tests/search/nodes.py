@@ -7,22 +7,20 @@ import shutil
 import signal
 import subprocess
 import time
+import tomllib
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, field, replace
 from enum import Enum
 from http.client import HTTPException
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 from urllib.request import Request
 
-import tomllib
 from harness.fixtures import set_clock
 from harness.program import HTTP, TIMEOUT_SECONDS, Program, stop, suspend
 from promises import Broken, Promise, expect
 
 from tintype import SecretKey
-
-T = TypeVar("T")
 
 PANIC = 101
 PROBE_SECONDS = 20
@@ -43,7 +41,7 @@ class Role(Enum):
     OUTER = "outer"
 
 
-def wait(promise: Promise, what: str, probe: Callable[[], T | None], seconds: float = TIMEOUT_SECONDS) -> T:
+def wait[T](promise: Promise, what: str, probe: Callable[[], T | None], seconds: float = TIMEOUT_SECONDS) -> T:
     deadline, pause = time.monotonic() + seconds, 0.02
     while not (result := probe()):
         if time.monotonic() > deadline:
@@ -102,7 +100,7 @@ class Node:
     state: str = "running"
     # Seconds by which its clock is wrong.
     clock: int = 0
-    process: "subprocess.Popen[str] | None" = None
+    process: subprocess.Popen[str] | None = None
     # The scope of each token that it should know, by name.
     tokens: dict[str, str] = field(default_factory=dict)
     # Whether it has fetched blocks again after damage.
@@ -125,7 +123,7 @@ class Node:
     def settings(self) -> Any:
         return tomllib.loads((self.folder / "tintype.toml").read_text())
 
-    def dial_only(self, *peers: "Node") -> None:
+    def dial_only(self, *peers: Node) -> None:
         file, listed = self.folder / "tintype.toml", [f"/ip4/127.0.0.1/tcp/{peer.port}" for peer in peers]
         file.write_text(re.sub(r"(?ms)^peers = \[.*?\]$", f"peers = {json.dumps(listed)}", file.read_text()))
 
@@ -210,7 +208,7 @@ class Network:
         self.chain_id = wait(Promise.LIVE, "a node answers", lambda: nodes[0].get("status"))["chain_id"]
 
     @classmethod
-    def of_testnet(cls, program: Program, home: Path, layout: Layout) -> "Network":
+    def of_testnet(cls, program: Program, home: Path, layout: Layout) -> Network:
         net = cls(program, home, [testnet_node(folder, layout) for folder in sorted(home.glob("node*/"))], layout)
         for node in {net.nodes[0], *net.in_role(Role.CORE)} if layout is Layout.SENTRIES else ():
             peers = {one.name for one in net.neighbours(node)}

@@ -25,7 +25,7 @@ class Verdict:
     last_valid: int | None = None
 
     @classmethod
-    def read(cls, answer: Any) -> "Verdict":
+    def read(cls, answer: Any) -> Verdict:
         """An error without a status has sent nothing, unless it names a transaction."""
         fields = {**answer, **answer.get("error", {})}
         status = fields.get("status") or ("unknown" if fields.get("id") else "failed")

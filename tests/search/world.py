@@ -36,15 +36,15 @@ SOME_NODE = "*"
 
 @dataclass(frozen=True)
 class Kind:
-    run: Callable[["World"], None]
+    run: Callable[[World], None]
     weight: float
-    is_possible: Callable[["World"], object]
+    is_possible: Callable[[World], object]
 
 
 KINDS: dict[str, Kind] = {}
 
 
-def step(weight: float, when: Callable[["World"], object]) -> Callable[[Callable[["World"], None]], None]:
+def step(weight: float, when: Callable[[World], object]) -> Callable[[Callable[[World], None]], None]:
     """Makes a function a kind of step, which is drawn with this weight whenever it is possible."""
     return lambda run: KINDS.update({run.__name__: Kind(run, weight, when)})
 

@@ -1,7 +1,5 @@
 """A proxy on loopback that serves a node under a path prefix, and can change its answers."""
 
-from __future__ import annotations
-
 import http.client
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Checks that an error has no secret."""
 
-from __future__ import annotations
-
 import unittest
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Tokens, a proxy's password, members, and keys and owners that change."""
 
-from __future__ import annotations
-
 import base64
 import json
 import re

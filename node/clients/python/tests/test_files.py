@@ -1,7 +1,5 @@
 """Key files and genesis files as people save them."""
 
-from __future__ import annotations
-
 import base64
 import json
 import tempfile

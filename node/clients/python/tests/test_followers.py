@@ -1,7 +1,5 @@
 """What a follower and a client do with nodes that have other blocks than the last one seen."""
 
-from __future__ import annotations
-
 import json
 import unittest
 from dataclasses import replace

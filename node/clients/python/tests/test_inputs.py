@@ -1,7 +1,5 @@
 """Values as programs pass them: what is accepted, and what is refused before it is signed."""
 
-from __future__ import annotations
-
 import enum
 import json
 from array import array

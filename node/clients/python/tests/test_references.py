@@ -6,7 +6,7 @@ import signal
 import subprocess
 import sys
 import unittest
-from datetime import datetime, timezone
+from datetime import UTC, datetime
 from types import SimpleNamespace
 from unittest import mock
 
@@ -155,7 +155,7 @@ class References(Payments):
         self.sender.send(tintype.replace_key(fresh.public_key))
         other = self.device(fresh).transfer(self.to, 1, reference="other")
         self.assertEqual(self.kinds(other), ["reference", "salt", "sign_for"])
-        time = datetime.fromtimestamp(self.client.block(first.height).time / 1000, timezone.utc)
+        time = datetime.fromtimestamp(self.client.block(first.height).time / 1000, UTC)
         self.net.restore()
         again = self.pay(Sender(self.net.client(), fresh))
         self.assertEqual((again.id, again.height, again.repeated), (first.id, first.height, True))

@@ -1,7 +1,5 @@
 """Unclear answers, nodes that are behind and a chain that goes back, on a testnet of one node."""
 
-from __future__ import annotations
-
 import concurrent.futures
 import json
 import secrets

@@ -4,7 +4,7 @@ import json
 import tempfile
 import unittest
 from dataclasses import replace
-from datetime import datetime, timedelta, timezone
+from datetime import UTC, datetime, timedelta, timezone
 from pathlib import Path
 from unittest import mock
 
@@ -89,7 +89,7 @@ class Statements(unittest.TestCase):
         self.assertRegex(kinds(found), "^(deposit )+fee$")
         self.assertEqual((found.since, found.until), (self.written, self.written))
         self.assertEqual((found.opening, found.proven), (LARGE, PROVEN))
-        time = datetime.fromtimestamp(0, timezone.utc) + timedelta(milliseconds=found.lines[0].time)
+        time = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=found.lines[0].time)
         ahead = time.astimezone(timezone(timedelta(hours=2)))
         for end in (ahead, ahead.isoformat(timespec="milliseconds"), time.astimezone().replace(tzinfo=None)):
             self.assertEqual(self.client.statement(self.erin, end, end), found)
@@ -107,7 +107,7 @@ class Statements(unittest.TestCase):
     def test_a_time_is_reached_only_by_a_certified_block_after_it(self):
         future = self.client.statement(self.erin, None, "2999-01")
         self.assertEqual((future.closed, future.complete, future.proven.closing), (False, False, False))
-        time = datetime.fromtimestamp(0, timezone.utc) + timedelta(milliseconds=future.lines[1].time)
+        time = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=future.lines[1].time)
 
         def end_early(path, document):
             if "before=0-0" in path:

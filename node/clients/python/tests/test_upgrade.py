@@ -1,7 +1,5 @@
 """A client while its chain switches from protocol 5 to 6, and to one that it lacks."""
 
-from __future__ import annotations
-
 import itertools
 import unittest
 

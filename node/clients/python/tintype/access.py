@@ -1,7 +1,5 @@
 """The operations that replace the key of an account, or the owner of a space or a program."""
 
-from __future__ import annotations
-
 from .codec import Address, PublicKey
 from .inputs import checked
 from .keys import role_in_this_program

@@ -1,7 +1,5 @@
 """Compares how far the nodes are, and chooses the error to raise if all of them fail."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Sequence

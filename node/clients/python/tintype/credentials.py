@@ -1,7 +1,5 @@
 """The secrets that only one node and its proxy get. No error repeats them."""
 
-from __future__ import annotations
-
 import base64
 import re
 from urllib.parse import unquote_to_bytes

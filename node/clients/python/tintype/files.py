@@ -4,8 +4,6 @@ A file may have a secret, and so may a path by mistake. Errors are raised outsid
 because `from None` only hides the first error: it stays reachable, with all of its input.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,13 +1,10 @@
 """The lowest height from which a client accepts answers about the latest state."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import TypeVar
 
 from .answers import TransactionStatus
 from .errors import Error, NotVerifiedError
@@ -15,8 +12,6 @@ from .forks import reset_after_fork
 from .marks import BehindError, BlockMark, read_head, read_light_block, read_mark
 from .node import Node
 from .proof_checker import ProofChecker
-
-T = TypeVar("T")
 
 # How long to wait until a node reaches a height that the client has already seen. Normally this
 # takes milliseconds. A chain that went back shows it with its next block, which takes a second.
@@ -63,7 +58,7 @@ class HeightFloor:
                 mark = BlockMark.of(header) if header.hash == status.block_hash else mark
         self.rise(height, mark)
 
-    def wait_for(self, ask: Callable[[Callable[[Node], T]], T], request: Callable[[Node, int], T], lowest: int) -> T:
+    def wait_for[T](self, ask: Callable[[Callable[[Node], T]], T], request: Callable[[Node, int], T], lowest: int) -> T:
         """Repeats `ask`, which tries all nodes, while some are behind the floor or `lowest`.
 
         `request` gets the lowest height that it may accept, and raises `BehindError` below it.

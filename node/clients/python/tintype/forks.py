@@ -1,18 +1,14 @@
 """Resets objects in the child of a `fork()`, which inherits their locks and queues but not their threads."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 from weakref import WeakKeyDictionary
-
-T = TypeVar("T")
 
 _resets: WeakKeyDictionary[Any, Callable[[Any], None]] = WeakKeyDictionary()
 
 
-def reset_after_fork(owner: T, reset: Callable[[T], None]) -> None:
+def reset_after_fork[T](owner: T, reset: Callable[[T], None]) -> None:
     """`reset` must not be a bound method, which would keep its owner alive."""
     _resets[owner] = reset
 

@@ -5,8 +5,6 @@ another valid one. Their bech32m forms (BIP 350) have a prefix and a checksum. N
 text, which may be a secret that was pasted by mistake.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

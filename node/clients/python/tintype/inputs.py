@@ -5,8 +5,6 @@ addresses in hex, so a list or a buffer that changes later does not change what 
 repeats a value, which may be a secret.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import operator
 import types

@@ -6,8 +6,6 @@ They only decrypt.
 No error has a part of the content, or is chained to an error that has one.
 """
 
-from __future__ import annotations
-
 import base64
 import io
 import json

@@ -1,7 +1,5 @@
 """Records in the order of their keys. Each is proven, but not that none is missing."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from .answers import Record

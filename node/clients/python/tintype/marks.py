@@ -1,7 +1,5 @@
 """Tells a node that is behind from a chain that went back, as after `tintype testnet load`."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 
 from .blocks import Header, LightBlock

@@ -5,8 +5,6 @@ a `Put` without a space. A failed program has the outcome of an unsound change, 
 that of a repeated approval (`docs/internals/formats-programs.md`). Only this module knows that.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import re

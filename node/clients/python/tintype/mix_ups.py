@@ -5,8 +5,6 @@ public key, and in the opposite case an address. The answers are not verified: a
 refuses a transaction, which it can do anyway.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

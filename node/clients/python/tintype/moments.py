@@ -1,10 +1,8 @@
 """The heights and times with which a period begins or ends."""
 
-from __future__ import annotations
-
 import calendar
 import re
-from datetime import date, datetime, timezone
+from datetime import UTC, date, datetime
 from typing import SupportsIndex
 
 from .errors import InputError
@@ -21,7 +19,7 @@ DAY_MS = 24 * 60 * MINUTE_MS
 def checked_moment(given: object, name: str) -> int | str | None:
     """An end of a period, as nodes read it."""
     if isinstance(given, datetime):
-        return given.astimezone(timezone.utc).isoformat(timespec="milliseconds")
+        return given.astimezone(UTC).isoformat(timespec="milliseconds")
     if isinstance(given, date):
         return given.isoformat()
     if isinstance(given, str):

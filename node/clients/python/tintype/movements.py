@@ -1,7 +1,5 @@
 """Movements: the reasons for which balances change. No proof covers them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from .codec import U32, U64, Hash

@@ -4,8 +4,6 @@ The chain alone keeps a reference from being applied twice. The lookup before si
 fee. The lookup after a failure finds the transaction that has won a race.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
 from http import HTTPStatus

@@ -1,7 +1,5 @@
 """The operations of a transaction, in the forms that blocks have."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from .codec import U32, U64, Address, Choice, Hash, IdPrefix, PublicKey

@@ -1,7 +1,5 @@
 """Ends a request that falls below a minimum rate, however long it takes as a whole."""
 
-from __future__ import annotations
-
 import http.client
 import io
 import socket

@@ -1,7 +1,5 @@
 """The state's entry about pictures of pending transactions (`docs/internals/pictures.md`)."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from .codec import U64, Hash, encode, tagged_hash

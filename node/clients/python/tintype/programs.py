@@ -1,7 +1,5 @@
 """The operations on programs."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import NamedTuple

@@ -3,8 +3,6 @@
 A block ends with *pages*: transactions that hold its receipts as JSON. So a verified block proves them.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager

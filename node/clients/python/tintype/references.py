@@ -1,7 +1,5 @@
 """References, memos and the unit. The state has them as records, so their absence is proven, too."""
 
-from __future__ import annotations
-
 import logging
 import re
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Makes equal operations different transactions, also if their key cannot salt its signatures."""
 
-from __future__ import annotations
-
 import secrets
 
 from .blocks import LightBlock

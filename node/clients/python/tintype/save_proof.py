@@ -1,7 +1,5 @@
 """Collects an answer from one node with all that `verify_answer` needs to verify it later."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from dataclasses import dataclass

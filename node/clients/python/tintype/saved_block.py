@@ -3,8 +3,6 @@
 What a transaction does is decoded from its signed bytes, and shown as `tintype verify answer` shows it.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Reads a saved answer, and compares its fields with those that were verified."""
 
-from __future__ import annotations
-
 import json
 import math
 from collections import Counter

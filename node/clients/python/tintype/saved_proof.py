@@ -4,8 +4,6 @@ The check for each kind of answer returns the fields that it has verified, decod
 never copied from the file. Whatever else the file contains is reported as not proven.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any

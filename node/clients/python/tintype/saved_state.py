@@ -1,7 +1,5 @@
 """Verifies saved answers about the state: an entry, its absence, a reference, or a picture."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import replace
 from typing import Any

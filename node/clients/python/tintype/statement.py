@@ -5,8 +5,6 @@ and then the lines must add up to their difference. Otherwise the period is exte
 state, and the balances are computed back from there.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from contextlib import suppress

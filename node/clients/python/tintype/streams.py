@@ -1,7 +1,5 @@
 """Reads an endless answer, and lets the reader act while it is quiet."""
 
-from __future__ import annotations
-
 import http.client
 import io
 import socket

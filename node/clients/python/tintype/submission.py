@@ -1,7 +1,5 @@
 """What a sender remembers of one call, and the errors for a caller whose transaction stays undecided."""
 
-from __future__ import annotations
-
 import concurrent.futures
 from dataclasses import dataclass, field
 

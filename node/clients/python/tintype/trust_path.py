@@ -4,8 +4,6 @@ A path records the steps that the light client took with a node. Offline, the li
 same steps again, so the path need not be trusted.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, NoReturn

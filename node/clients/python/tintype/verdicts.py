@@ -1,7 +1,5 @@
 """Gives transactions to one node, and accepts only its well-formed verdict on each."""
 
-from __future__ import annotations
-
 from .answers import TransactionStatus
 from .codec import encode_as
 from .errors import Error, error_from

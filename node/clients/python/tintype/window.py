@@ -1,7 +1,5 @@
 """Limits the bytes that a sender has in flight to what the chain commits in a few seconds."""
 
-from __future__ import annotations
-
 import time
 from collections import deque
 

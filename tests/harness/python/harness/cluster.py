@@ -61,7 +61,7 @@ class Cluster:
     congestion_control: str
     # On the monotonic clock. A command that runs then is killed, and raises `TimeoutError`.
     deadline: float | None = None
-    _processes: dict[str, "subprocess.Popen[str]"] = field(default_factory=dict)
+    _processes: dict[str, subprocess.Popen[str]] = field(default_factory=dict)
 
     def __call__(self, line: str, hosts: Sequence[Host] = ()) -> Any:
         """Returns the JSON document of a command that must succeed."""

@@ -225,7 +225,7 @@ def write_pruned(program: Program, height: int) -> Any:
     return {"node": node, "height": height, "answers": answers, "earliest_block": earliest}
 
 
-def write_backup(program: Program, backup: "subprocess.Popen[str]", height: int) -> Any:
+def write_backup(program: Program, backup: subprocess.Popen[str], height: int) -> Any:
     """Kills the backup when it has the block at `height`."""
     line = f"backup verify backups {GENESIS}"
     eventually("the backup has the block", lambda: program(line)["to"] >= height)

@@ -68,7 +68,7 @@ def child_of(pid: int) -> int:
     return int(eventually(f"process {pid} has a child", lambda: children.read_text().split())[0])
 
 
-def hold(unshare: Words, script: str) -> "subprocess.Popen[str]":
+def hold(unshare: Words, script: str) -> subprocess.Popen[str]:
     """Runs a script in new namespaces, and keeps them until `release`."""
     # Ignoring SIGCHLD lets the first process of a host reap the orphans.
     words = [*unshare, "sh", "-ec", f"{script}\necho ready\nexec env --ignore-signal=CHLD cat"]
@@ -80,7 +80,7 @@ def hold(unshare: Words, script: str) -> "subprocess.Popen[str]":
     return process
 
 
-def release(holder: "subprocess.Popen[str]") -> None:
+def release(holder: subprocess.Popen[str]) -> None:
     holder.communicate(timeout=TIMEOUT_SECONDS)
 
 
@@ -126,7 +126,7 @@ class Host:
     own_system: bool
     has_client_link: bool
     _switch: list[str]
-    _holder: "subprocess.Popen[str] | None" = None
+    _holder: subprocess.Popen[str] | None = None
     _first_process: int = 0
     _cleanup: ExitStack = field(default_factory=ExitStack)
 
@@ -157,7 +157,7 @@ class Host:
         """Chooses TCP's algorithm for `address`. A host otherwise inherits that of the machine."""
         self.run(["ip", "route", "change", "192.0.2.0/24", "dev", "eth0", "congctl", name])
 
-    def block(self, others: Iterable["Host"]) -> None:
+    def block(self, others: Iterable[Host]) -> None:
         """Like a firewall, lets no connection be made between `address` and these hosts, in either direction."""
         self.run(["ip", "-batch", "-"], stdin="".join(f"route add prohibit {other.address}\n" for other in others))
 
@@ -221,11 +221,11 @@ class Host:
         """Returns the output of a command that must succeed."""
         return checked(self.command(words, env), stdin)
 
-    def attempt(self, words: Words, env: Mapping[str, str] | None = None) -> "subprocess.CompletedProcess[str]":
+    def attempt(self, words: Words, env: Mapping[str, str] | None = None) -> subprocess.CompletedProcess[str]:
         line = self.command(words, env)
         return subprocess.run(line, env=ENV, input="", capture_output=True, text=True, timeout=TIMEOUT_SECONDS)
 
-    def spawn(self, words: Words, env: Mapping[str, str] | None = None, log: str = "host") -> "subprocess.Popen[str]":
+    def spawn(self, words: Words, env: Mapping[str, str] | None = None, log: str = "host") -> subprocess.Popen[str]:
         """Starts a command that ends with the host at the latest. It writes to `folder/LOG.log`."""
         with (self.folder / f"{log}.log").open("a") as output:
             process = subprocess.Popen(
@@ -234,7 +234,7 @@ class Host:
         self._cleanup.callback(release, process)
         return process
 
-    def stop(self, process: "subprocess.Popen[str]", how: signal.Signals = signal.SIGTERM) -> int:
+    def stop(self, process: subprocess.Popen[str], how: signal.Signals = signal.SIGTERM) -> int:
         """Signals a command of `spawn`, and returns its exit code."""
         if process.poll() is None:
             # nsenter passes no signals on.

@@ -17,9 +17,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 ROOT = Path(__file__).resolve().parents[4]
 RELEASES = ROOT / "tests/releases"
@@ -51,7 +49,7 @@ def releases(having: str) -> list[Path]:
     return found
 
 
-def eventually(what: str, probe: Callable[[], T | None]) -> T:
+def eventually[T](what: str, probe: Callable[[], T | None]) -> T:
     """Repeats `probe` while it fails or returns something false."""
     deadline, last = time.monotonic() + TIMEOUT_SECONDS, None
     while time.monotonic() < deadline:
@@ -81,7 +79,7 @@ def fetch(url: str, body: Any = None) -> Any:
     return json.loads(text)
 
 
-def stop(process: "subprocess.Popen[str]") -> None:
+def stop(process: subprocess.Popen[str]) -> None:
     with process:
         process.terminate()
         try:
@@ -90,7 +88,7 @@ def stop(process: "subprocess.Popen[str]") -> None:
             process.kill()
 
 
-def suspend(process: "subprocess.Popen[str]") -> None:
+def suspend(process: subprocess.Popen[str]) -> None:
     """Returns when all threads have stopped. On a busy machine, they can commit a block after the signal."""
     process.send_signal(signal.SIGSTOP)
     if process.returncode is None:
@@ -109,7 +107,7 @@ class Program:
     enter: Callable[[list[str]], list[str]] = list
     timeout_seconds: float = TIMEOUT_SECONDS
 
-    def execute(self, line: str, **streams: Any) -> "subprocess.CompletedProcess[bytes]":
+    def execute(self, line: str, **streams: Any) -> subprocess.CompletedProcess[bytes]:
         """Runs a command without `--json`. Captures the output that `streams` does not redirect."""
         streams = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE} | streams
         return subprocess.run(self._words(line), cwd=self.folder, env=self.env, timeout=self.timeout_seconds, **streams)
@@ -127,7 +125,7 @@ class Program:
         assert code == exit_code, f"`{line}` exited with {code}: {document}"
         return document
 
-    def spawn(self, line: str, log: str = "command.log") -> "subprocess.Popen[str]":
+    def spawn(self, line: str, log: str = "command.log") -> subprocess.Popen[str]:
         """Starts a command that ends with the sandbox at the latest."""
         words = self._words(f"--json {line}")
         with (self.folder / log).open("a") as errors:
@@ -141,7 +139,7 @@ class Program:
         """Creates a testnet on ports that no other takes, even while a node is down. Returns its status."""
         return self(f"testnet --detach --base-port {self.reserve_ports()} {options}")
 
-    def start_node(self, node: str, options: str = "") -> "subprocess.Popen[str]":
+    def start_node(self, node: str, options: str = "") -> subprocess.Popen[str]:
         """Runs the node of a folder, and waits until it answers."""
         process = self.spawn(f"node --dir {node} {options}", f"{node}/node.log")
 

@@ -71,7 +71,7 @@ class Operator:
     name: str
     host: Host
     profile: str
-    _node: "subprocess.Popen[str] | None" = None
+    _node: subprocess.Popen[str] | None = None
 
     @property
     def url(self) -> str:
@@ -96,7 +96,7 @@ class Operator:
     def ask(self, line: str, exit_code: int = 0) -> Any:
         return json.loads(self.do(f"{line} --json", exit_code))
 
-    def spawn(self, line: str, log: str) -> "subprocess.Popen[str]":
+    def spawn(self, line: str, log: str) -> subprocess.Popen[str]:
         return self.host.spawn(*self._shell(f"exec {line}"), log=log)
 
     def start(self) -> None:
