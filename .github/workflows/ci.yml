@@ -11,7 +11,7 @@ permissions:
 
 env:
   # A newer Clippy brings new lints. Change this version in all workflows together.
-  RUSTUP_TOOLCHAIN: 1.95.0
+  RUSTUP_TOOLCHAIN: 1.100.1
 
 jobs:
   gate:
@@ -21,6 +21,12 @@ jobs:
         with:
           persist-credentials: false
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       # Some tests create network namespaces, which Ubuntu allows only for root.
       - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run
 
@@ -31,6 +37,9 @@ jobs:
         with:
           persist-credentials: false
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
       # The bash of macOS is too old for .ci/run.
       - run: brew install bash
       - run: .ci/run readme

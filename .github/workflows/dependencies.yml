@@ -13,7 +13,7 @@ permissions:
 
 env:
   # A newer Clippy brings new lints. Change this version in all workflows together.
-  RUSTUP_TOOLCHAIN: 1.95.0
+  RUSTUP_TOOLCHAIN: 1.100.1
 
 jobs:
   deny:
@@ -24,6 +24,6 @@ jobs:
           persist-credentials: false
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: sudo apt-get update && sudo apt-get install --yes just
-      - run: cargo install --locked cargo-deny@0.19.0
-      - run: GOBIN="$HOME/.cargo/bin" go install github.com/google/osv-scanner/v2/cmd/osv-scanner@v2.2.2
+      - run: cargo install --locked cargo-deny@0.22.3
+      - run: GOBIN="$HOME/.cargo/bin" go install github.com/google/osv-scanner/v2/cmd/osv-scanner@v2.6.0
       - run: just deny

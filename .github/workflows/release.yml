@@ -12,7 +12,7 @@ permissions:
 
 env:
   # A newer Clippy brings new lints. Change this version in all workflows together.
-  RUSTUP_TOOLCHAIN: 1.95.0
+  RUSTUP_TOOLCHAIN: 1.100.1
 
 jobs:
   dependencies:
@@ -28,6 +28,12 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --component clippy,rustfmt
+      - uses: actions/setup-python@v6
+        with:
+          python-version: "3.15"
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: sudo apt-get update && sudo apt-get install --yes just
       - run: just dist
       - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run long

@@ -1,7 +1,7 @@
 # The image of a node, with S3. Build it at the root of the repository:
 #   docker build --file node/deploy/Dockerfile --tag tintype:0.1.7 .
 
-FROM docker.io/library/rust:1-bookworm AS build
+FROM docker.io/library/rust:1.100-bookworm AS build
 WORKDIR /source
 COPY . .
 RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,target=/source/target \

@@ -1,5 +1,10 @@
 //! Combines and configures libp2p's protocols.
 
+#![allow(
+    unreachable_code,
+    reason = "`derive(NetworkBehaviour)` wraps events that cannot occur"
+)]
+
 use crate::{
     PROTOCOL_VERSION,
     admission::{Admission, Gate, OnlyAdmitted},

@@ -189,7 +189,7 @@ impl NewestSnapshots {
                 .reports
                 .iter()
                 .any(|r| r.is_validator && r.is_complete);
-            unreported = Some(newest.height).filter(|_| is_open && !has_report);
+            unreported = (is_open && !has_report).then_some(newest.height);
             pictures.extend(found.pictures.heights());
         }
         let all = list.snapshots.iter().map(|snapshot| snapshot.height);

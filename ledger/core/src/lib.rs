@@ -33,6 +33,8 @@ mod parallel;
 pub mod picture;
 pub mod program;
 pub mod protocol;
+#[doc(hidden)]
+pub mod random;
 pub mod reference;
 pub mod scratch;
 #[cfg(feature = "store")]

@@ -39,7 +39,7 @@ impl Run {
         changes: &mut dyn Iterator<Item = io::Result<KeyChange>>,
     ) -> io::Result<Self> {
         fs::create_dir_all(dir)?;
-        let id = rand_core::RngCore::next_u64(&mut rand_core::OsRng);
+        let id = ledger::random::number();
         let mut run = Self::new(id, Self::path(dir, id), true)?;
         let (mut file, mut block) = (BufWriter::new(&run.file), Vec::new());
         let mut table = Vec::new();

@@ -33,8 +33,8 @@ impl Numbers {
     fn range(&mut self) -> KeyRange {
         KeyRange {
             prefix: self.key(2),
-            from: Some(self.key(3)).filter(|_| self.below(2) == 0),
-            to: Some(self.key(3)).filter(|_| self.below(2) == 0),
+            from: (self.below(2) == 0).then(|| self.key(3)),
+            to: (self.below(2) == 0).then(|| self.key(3)),
             reverse: self.below(2) == 0,
         }
     }

@@ -62,6 +62,7 @@ async fn ask(server: SocketAddr, name: &Name<'_>) -> io::Result<Vec<String>> {
         opt_codes: Vec::new(),
         udp_packet_size: DATAGRAM_BYTES_MAX,
         version: 0,
+        flags: 0,
     });
     let bytes = query.build_bytes_vec().map_err(io::Error::other)?;
     let mut answer = over_udp(server, &bytes).await?;

@@ -113,7 +113,6 @@ impl Machine {
     }
 
     /// A copy of a state within this machine's budget, and without the pieces of another one.
-    #[expect(clippy::expect_used, reason = "these are the entries of a state")]
     pub fn load(&self, state: &State) -> State {
         let mut state = state.clone();
         if state.tree().memory().is_some() {

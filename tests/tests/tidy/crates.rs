@@ -164,6 +164,7 @@ fn what_is_pure_stays_pure() {
     // random seed. The results do not depend on them.
     let random_but = [
         "ledger/core/src/keys/batch.rs",
+        "ledger/core/src/random.rs",
         "ledger/core/src/state/execute/overlay.rs",
         "node/replica/src/digest_map.rs",
     ];
@@ -184,7 +185,7 @@ fn what_is_pure_stays_pure() {
         .iter()
         .flat_map(|f| f.find(&patterns(&outside)))
         .collect();
-    let random = patterns(&["rand_core", "getrandom", "RandomState"]);
+    let random = patterns(&["random::", "getrandom", "RandomState"]);
     let random = pure
         .iter()
         .filter(|f| !random_but.contains(&f.path.as_str()))

@@ -21,7 +21,6 @@ use ledger::{
     transaction::Operation,
     units::{Height, Nonce, Version},
 };
-use rand_core::{OsRng, RngCore};
 use serde::{Deserialize, Serialize};
 use std::{fmt, str::FromStr};
 
@@ -349,6 +348,6 @@ impl Payer<'_> {
             }
             _ => None,
         });
-        Ok(own.unwrap_or_else(|| (format!("{name}-{:016x}", OsRng.next_u64()), None)))
+        Ok(own.unwrap_or_else(|| (format!("{name}-{:016x}", ledger::random::number()), None)))
     }
 }

@@ -24,7 +24,6 @@ use ledger::{
     transaction::{Operation, SignedTransaction, Transaction},
     units::{Height, Nonce, Version},
 };
-use rand_core::{OsRng, RngCore};
 use std::time::{Duration, Instant};
 
 /// The most groups in flight. If all their transactions fail, each costs its fee.
@@ -374,10 +373,10 @@ impl Bulk<'_> {
         operations: Vec<Operation>,
     ) -> Result<SignedTransaction> {
         let mut salt = [0; 32];
-        OsRng.fill_bytes(&mut salt);
+        ledger::random::fill(&mut salt);
         // A device ignores the salt.
-        let spread =
-            u64::from(self.payer.key.try_seed().is_none()) * (OsRng.next_u64() % VALID_BLOCKS);
+        let spread = u64::from(self.payer.key.try_seed().is_none())
+            * (ledger::random::number() % VALID_BLOCKS);
         let transaction = Transaction {
             chain: self.payer.chain,
             sender: self.payer.key.public_key(),

@@ -1,11 +1,10 @@
 //! Opens the connections of a client: directly or through a proxy, with or without TLS.
 
 use super::{
-    ca_file::CaFile, forwarded::Forwarded, paced::PacedTransport, proxy_variables::proxy_for,
-    tls::TlsConnector,
+    ca_file::CaFile, paced::PacedTransport, proxy_variables::proxy_for, tls::TlsConnector,
 };
 use crate::{Result, not_connected::NotConnected, resolver::AddressResolver};
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 use ureq::{
     Agent,
     http::Uri,
@@ -62,23 +61,11 @@ struct NodeConnector(TlsConnector);
 
 impl NodeConnector {
     fn open(&self, details: &ConnectionDetails) -> Opened {
-        let Some(proxy) = details.config.proxy() else {
-            return self.open_with(&TcpConnector::default(), details);
-        };
-        if details.needs_tls() {
-            return self.open_with(&ConnectProxyConnector::default(), details);
+        match details.config.proxy() {
+            // It asks for a tunnel to an `https://` server, and forwards other requests.
+            Some(_) => self.open_with(&ConnectProxyConnector::default(), details),
+            None => self.open_with(&TcpConnector::default(), details),
         }
-        let resolver = details.resolver;
-        let of_proxy = ConnectionDetails {
-            uri: proxy.uri(),
-            addrs: resolver.resolve(proxy.uri(), details.config, details.timeout)?,
-            current_time: Arc::clone(&details.current_time),
-            run_connector: Arc::clone(&details.run_connector),
-            register_shutdown: Arc::clone(&details.register_shutdown),
-            ..*details
-        };
-        let to_proxy = self.open_with(&TcpConnector::default(), &of_proxy)?;
-        Ok(Box::new(Forwarded::new(to_proxy, proxy, details.uri)))
     }
 
     fn open_with(&self, plain: &impl Connector, details: &ConnectionDetails) -> Opened {

@@ -4,7 +4,6 @@ mod ca_file;
 mod connector;
 mod credentials;
 mod failures;
-mod forwarded;
 mod head;
 mod own_writes;
 mod paced;

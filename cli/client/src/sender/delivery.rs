@@ -334,8 +334,7 @@ fn undecided(mut verdict: Verdict) -> Verdict {
 
 /// A delay that grows with each attempt. Its random part keeps two clients from colliding again and again.
 pub(super) fn retry_delay(attempt: u32) -> Duration {
-    use rand_core::RngCore;
-    let jitter = u64::from(rand_core::OsRng.next_u32() % 40);
+    let jitter = ledger::random::number() % 40;
     Duration::from_millis(20 * u64::from(attempt)).min(RETRY_DELAY_MAX)
         + Duration::from_millis(jitter)
 }

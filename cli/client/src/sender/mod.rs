@@ -29,7 +29,6 @@ use ledger::{
 };
 use nodes::SenderNodes;
 use outcome::{Verdict, check_outcome, lost_nonce_race};
-use rand_core::{OsRng, RngCore};
 use std::{
     cell::Cell,
     path::PathBuf,
@@ -456,7 +455,7 @@ fn sign_with_nonce(
         return Ok(transaction.try_sign(key, None)?);
     }
     let mut salt = [0; 32];
-    OsRng.fill_bytes(&mut salt);
+    ledger::random::fill(&mut salt);
     if key.try_seed().is_none() && transaction.uses_nonce() {
         vary_for_device(&nodes.node(), &mut transaction, options.valid_for)?;
     }
@@ -468,8 +467,8 @@ fn sign_with_nonce(
 fn vary_for_device(node: &Client, transaction: &mut Transaction, valid_for: Option<u64>) -> Result {
     let rules = get_prices(&ProofChecker::new(None, node), node)?.rules;
     let mut salt = [0; 16];
-    OsRng.fill_bytes(&mut salt);
-    let blocks = OsRng.next_u64() % DEVICE_HEIGHTS;
+    ledger::random::fill(&mut salt);
+    let blocks = ledger::random::number() % DEVICE_HEIGHTS;
     match valid_for {
         _ if rules.has_references => transaction
             .operations

@@ -406,8 +406,8 @@ impl Poller {
         let client = match known.client() {
             Ok(client) => client,
             Err(stopped) => {
-                node.failure = Some(stopped)
-                    .filter(|_| node.state == State::Stopped || known.found().is_some());
+                let is_known = node.state == State::Stopped || known.found().is_some();
+                node.failure = is_known.then_some(stopped);
                 return (node, None);
             }
         };

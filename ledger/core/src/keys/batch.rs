@@ -14,7 +14,6 @@ use curve25519_dalek::{
     traits::{IsIdentity, VartimeMultiscalarMul},
 };
 use hashlink::LruCache;
-use rand_core::{OsRng, RngCore};
 use sha2::{Digest, Sha512};
 use std::{
     collections::BTreeMap,
@@ -93,7 +92,7 @@ impl Equation {
 /// Numbers of 128 bits that no signer can foresee, for one system call.
 fn random_factors() -> impl Iterator<Item = Scalar> {
     let mut seed = [0; 32];
-    OsRng.fill_bytes(&mut seed);
+    crate::random::fill(&mut seed);
     (0_u64..).flat_map(move |counter| {
         let hash = Sha512::new().chain_update(seed);
         let bytes: [u8; 64] = hash.chain_update(counter.to_le_bytes()).finalize().into();

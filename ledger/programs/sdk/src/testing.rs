@@ -221,9 +221,12 @@ fn find_engine() -> PathBuf {
     if let Some(program) = [&noted, "tintype"].into_iter().find(fits) {
         return program.into();
     }
-    // A test is the file TARGET/debug/deps/NAME.
+    // A test is in TARGET/debug/build, or with an older Cargo in TARGET/debug/deps.
     let test = env::current_exe().expect("the test has a path");
-    let target = test.ancestors().nth(3).expect("Cargo has built the test");
+    let is_cargos = |folder: &&Path| folder.ends_with("build") || folder.ends_with("deps");
+    let folder = test.ancestors().find(is_cargos);
+    let target = folder.and_then(|folder| folder.ancestors().nth(2));
+    let target = target.expect("Cargo has built the test");
     let mut cargo = Command::new("cargo");
     cargo.args(["build", "--target-dir"]).arg(target);
     let ended = cargo.current_dir(format!("{FOLDER}/engine")).status();

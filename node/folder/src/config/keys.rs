@@ -9,7 +9,6 @@ use super::{
     key_formats::parse_key,
 };
 use ledger::keys::SecretKey;
-use rand_core::RngCore;
 use rustix::{
     fs::{Access, access},
     io::Errno,
@@ -79,7 +78,7 @@ fn advice(path: &Path, can_change: bool) -> String {
 
 pub fn random_key() -> SecretKey {
     let mut seed = [0; 32];
-    rand_core::OsRng.fill_bytes(&mut seed);
+    ledger::random::fill(&mut seed);
     SecretKey::from_seed(seed)
 }
 
@@ -97,7 +96,7 @@ pub(super) fn ensure_token(path: &Path) -> Result<String, ConfigError> {
         return Ok(token);
     }
     let mut token = [0; 32];
-    rand_core::OsRng.fill_bytes(&mut token);
+    ledger::random::fill(&mut token);
     let token = hex::encode(token);
     match fs::remove_file(path) {
         Err(error) if error.kind() != ErrorKind::NotFound => {

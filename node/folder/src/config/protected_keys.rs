@@ -19,7 +19,6 @@ use pkcs8::{
     AlgorithmIdentifierRef, EncryptedPrivateKeyInfo, LineEnding, ObjectIdentifier, PrivateKeyInfo,
     pkcs5::{self, pbes2},
 };
-use rand_core::{OsRng, RngCore};
 use std::{
     io,
     path::{Path, PathBuf},
@@ -177,8 +176,8 @@ pub fn encrypt_key(key: &SecretKey, passphrase: &str) -> io::Result<String> {
     };
     let mut salt = [0; 16];
     let mut iv = [0; 16];
-    OsRng.fill_bytes(&mut salt);
-    OsRng.fill_bytes(&mut iv);
+    ledger::random::fill(&mut salt);
+    ledger::random::fill(&mut iv);
     let encrypt = || -> pkcs8::Result<_> {
         let scheme = pbes2::Parameters::pbkdf2_sha256_aes256cbc(ITERATIONS, &salt, &iv)?;
         let info = PrivateKeyInfo::new(algorithm, &octets);
@@ -242,4 +241,31 @@ fn linked_account(path: &Path) -> Result<Option<Address>, ConfigError> {
 fn beside(path: &Path, ending: &str) -> PathBuf {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     path.with_file_name(format!(".{name}.{ending}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Other tools choose the length of the salt, and an imported file is stored as it is.
+    #[test]
+    fn a_file_with_a_long_salt_opens() {
+        let seed = [7; 32];
+        let octets = [&[4, 32], seed.as_slice()].concat();
+        let algorithm = AlgorithmIdentifierRef {
+            oid: ED25519,
+            parameters: None,
+        };
+        let scheme = pbes2::Parameters::pbkdf2_sha256_aes256cbc(1_000, &[1; 64], &[2; 16]).unwrap();
+        let info = PrivateKeyInfo::new(algorithm, &octets);
+        let encrypted = info.encrypt_with_params(scheme, "secret").unwrap();
+        let pem = encrypted.to_pem(ENCRYPTED, LineEnding::LF).unwrap();
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("key");
+        std::fs::write(&path, pem.as_bytes()).unwrap();
+
+        let file = KeyFile::import(&path).unwrap();
+        let key = file.open(&|_| Ok("secret".to_owned().into())).unwrap();
+        assert_eq!(key.try_seed(), Some(seed));
+    }
 }

@@ -7,7 +7,6 @@ use super::{
     files::{decode_text, read_bytes},
 };
 use ledger::{hash::Hash, store::disk::write_atomic};
-use rand_core::{OsRng, RngCore};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::{
@@ -51,7 +50,7 @@ impl StoredToken {
     /// A random token, and what is stored of it.
     pub fn new(name: &str, scope: TokenScope) -> (String, Self) {
         let mut secret = [0; 32];
-        OsRng.fill_bytes(&mut secret);
+        ledger::random::fill(&mut secret);
         let token = format!("{TOKEN_PREFIX}{}", hex::encode(secret));
         let stored = Self {
             name: name.into(),

@@ -6,7 +6,6 @@
 
 use super::NodeDir;
 use ledger::store::{StoreError, disk::write_atomic, volume};
-use rand_core::{OsRng, RngCore};
 use std::{
     collections::BTreeMap,
     fs, io,
@@ -100,7 +99,7 @@ fn id_of(folder: &Path) -> Option<String> {
 }
 
 fn write_id(folder: &Path) -> Result<String, StoreError> {
-    let id = format!("{:016x}", OsRng.next_u64());
+    let id = format!("{:016x}", ledger::random::number());
     write_atomic(&folder.join(volume::ID_FILE), id.as_bytes()).map(|()| id)
 }
 

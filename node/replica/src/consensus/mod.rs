@@ -323,11 +323,8 @@ impl Consensus {
         let host = &mut self.host;
         process!(
             input: input, state: library, metrics: &(),
-            with: effect => match host.handle(effect, journal) {
-                Ok(resume) => Ok::<_, ConsensusError>(resume),
-                // Returning here drops the coroutine half-way, so the caller must stop the node.
-                Err(error) => return Err(error.into()),
-            }
+            // An error returns and drops the coroutine half-way, so the caller must stop the node.
+            with: effect => Ok::<_, ConsensusError>(host.handle(effect, journal)?)
         )
     }
 

@@ -52,7 +52,8 @@ impl Charts {
         jobs: &Jobs,
     ) -> Infallible {
         let mut before = committed();
-        for number in 1_usize.. {
+        let mut number = 0_usize;
+        loop {
             tokio::time::sleep(CHART_INTERVAL).await;
             let memory = tasks::spawn_blocking(platform::resident_bytes).await;
             let status = node.read(|view| view.status());
@@ -69,11 +70,11 @@ impl Charts {
             };
             before = total;
             self.add(sample);
+            number += 1;
             if number.is_multiple_of(SAVE_AFTER) {
                 self.save(jobs);
             }
         }
-        std::future::pending().await
     }
 
     fn add(&self, sample: ChartSample) {

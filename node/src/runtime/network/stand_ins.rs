@@ -38,7 +38,7 @@ impl CertificateExchange<'_> {
     /// Sends heartbeats to the signer, if this node has one, until the future is dropped.
     pub async fn send_heartbeats(self, signer: Option<&Arc<SignerLink>>) -> Infallible {
         let Some(signer) = signer else {
-            return std::future::pending().await;
+            match std::future::pending::<Infallible>().await {}
         };
         let mut logged = None;
         let mut has_shown_height = false;

@@ -9,7 +9,6 @@ use crate::{
     fixtures::{CHAIN, Random, set},
     manifest::LoadedSnapshot,
 };
-use Kind::*;
 use ledger::state::tree::Part;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,11 @@
 //! Peers that implement the protocol themselves, to do what the project's network crate does not allow: subscribe to gossip without reading
 //! it, leave requests unfinished, and report peers that do not exist.
 
+#![allow(
+    unreachable_code,
+    reason = "`derive(NetworkBehaviour)` wraps events that cannot occur"
+)]
+
 mod frames;
 
 use crate::{hostile_peers::addresses, scene::Scene, testnet::Node};

@@ -16,7 +16,6 @@ use ledger::{
 };
 use node::replica::message::{CompactBlock, Message, SignedProposal, SignedVote};
 use p2p::Channel;
-use rand_core::{OsRng, RngCore};
 use std::{sync::atomic::Ordering, time::Duration};
 
 /// Number of transactions in one of its envelopes. Small, so that large transactions fit, too.
@@ -24,12 +23,12 @@ const ENVELOPE_TRANSACTIONS: usize = 4;
 
 pub fn random_bytes() -> [u8; 32] {
     let mut bytes = [0; 32];
-    OsRng.fill_bytes(&mut bytes);
+    ledger::random::fill(&mut bytes);
     bytes
 }
 
 pub fn random_number(below: u32) -> u32 {
-    OsRng.next_u32() % below
+    ledger::random::number() as u32 % below
 }
 
 /// Signs a transaction that never expires.

@@ -15,7 +15,6 @@ pub(crate) use folder::{EarlierFile, paced};
 use super::{Result, StoreError, disk, error::IoContext};
 use crate::scratch::{Extent, Scratch};
 use free_space::FreeSpace;
-use rand_core::{OsRng, RngCore};
 use std::{
     cell::Cell,
     fs::{self, File},
@@ -115,7 +114,9 @@ impl ScratchFile {
             let created = options.open(path);
             created.and_then(|file| file.lock().map(|()| file))
         } else {
-            let path = self.dir.join(format!("scratch-{:x}", OsRng.next_u64()));
+            let path = self
+                .dir
+                .join(format!("scratch-{:x}", crate::random::number()));
             let created = options.open(&path);
             created.and_then(|file| fs::remove_file(&path).map(|()| file))
         };

@@ -284,7 +284,7 @@ impl NetworkDriver {
             self.step(NetworkInput::Peers(peers));
             sleep(pause).await;
             if links.changed().await.is_err() {
-                return std::future::pending().await;
+                std::future::pending::<()>().await;
             }
         }
     }
