@@ -9,8 +9,8 @@ use sha2::{Digest, Sha512};
 
 /// Whether a signature is valid. Fails unless this is the same alone, in a batch and for zebra.
 fn is_valid_everywhere(key: [u8; 32], message: &[u8], signature: [u8; 64]) -> bool {
-    let item = zebra::batch::Item::from((key.into(), signature.into(), message));
-    let expected = item.verify_single().is_ok();
+    let expected = zebra::VerificationKey::try_from(key)
+        .is_ok_and(|key| key.verify(&signature.into(), message).is_ok());
     let equation = || Equation::new(&PublicKey(key), [&[], message], &Signature(signature));
     assert_eq!(equation().holds(), expected);
     assert_eq!(all_hold(&[equation(), equation()]), expected);
