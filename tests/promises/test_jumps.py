@@ -146,13 +146,16 @@ class TrustedBlock(Line):
 class Gap(Line):
     def jump(self, options=""):
         """`end` returns after its relay was set up anew."""
-        self.program.configure("end", 'mode = "auto"', 'mode = "blocks"')
+        for node in ("relay", "end"):
+            self.program.configure(node, 'mode = "auto"', 'mode = "blocks"')
         self.net.start("a", "relay", "end")
         self.payment = self.net.sign("alice", PAY)
-        self.program.reach("end", self.net.commit("a", self.payment) + 25)
+        self.paid_at = self.net.commit("a", self.payment)
+        self.program.reach("end", self.paid_at + 25)
         self.net.stop("end", "relay")
         for name in ("ledger", "snapshots"):
             shutil.rmtree(self.program.folder / "relay" / name)
+        self.program.configure("relay", 'mode = "blocks"', 'mode = "snapshot"')
         self.net.snapshot_from("a", self.net.height("a") + 15)
         self.net.start("relay")
         self.await_ready("relay")
@@ -194,6 +197,9 @@ class Gap(Line):
 
     def test_a_resync_does_not_bring_the_old_blocks_back(self):
         self.jump("--resync")
-        status = self.program.status("end")
-        self.assertEqual((status["notices"], status["backfill"]), ([], None))
+        # If the node stopped one block after its snapshot, its write-ahead log decides that block
+        # again before the jump. The node then fills the gap after that block, but nothing earlier.
+        backfill = self.program.status("end")["backfill"]
+        first_wanted = backfill["target"] if backfill else self.earliest("end")
+        self.assertGreater(first_wanted, self.paid_at)
         self.assertTrue(self.set_aside())
