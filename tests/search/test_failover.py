@@ -10,10 +10,11 @@ import shutil
 import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from types import SimpleNamespace
 
 from harness.hosts import network
-from harness.program import TIMEOUT_SECONDS, binary, eventually
+from harness.program import TIMEOUT_SECONDS, binary, eventually, request
 from harness.proxy import proxy
 from harness.scene import Scene
 from users import LIBRARIES, CommandLine, Library, order_for
@@ -110,8 +111,8 @@ class Testnet(Users):
     def follow(self, name, start, until, **selection):
         """Returns once the stream is open at the first node: its future heights, and its requests."""
         user, requests = self.watched(name)
-        request = {"start": start, "until": until, "seconds": PATIENT_SECONDS, **selection}
-        heights = self.pool.submit(lambda: [block["height"] for block in user.ask("events", **request)["blocks"]])
+        wanted = {"start": start, "until": until, "seconds": PATIENT_SECONDS, **selection}
+        heights = self.pool.submit(lambda: [block["height"] for block in user.ask("events", **wanted)["blocks"]])
         self.assertEqual(eventually("the stream is open", lambda: self.streams(requests)), [0])
         return heights, requests
 
@@ -220,6 +221,28 @@ class RunningChain(Testnet):
             self.user("commands", [self.enterContext(proxy(url, cut_before_rows)) for url in self.urls]), key
         )
         self.assertEqual(posted[1], posted[0])
+
+    def test_a_missing_entry_is_read_from_the_newest_node_although_the_first_one_advances(self):
+        account, absences = new_address(), []
+        for _ in range(2):
+            self.faucet.transfer(new_address(), 1)
+            self.wait_for_all_nodes()
+            status, text = request(f"{self.urls[0]}/v1/accounts/{account}?proof=true")
+            absences.append((status, text.encode()))
+        lagging_status = self.program.status("testnet/node0")
+        self.faucet.transfer(account, 1)
+        self.wait_for_all_nodes()
+
+        def lag(unsent, path, _):
+            if path.startswith("/v1/status"):
+                return 200, json.dumps(lagging_status | {"block_time": int(time.time() * 1000)}).encode()
+            if path.startswith("/v1/accounts/"):
+                return unsent.pop(0) if unsent else absences[-1]
+            return None
+
+        for name in USERS:
+            with self.subTest(name), proxy(self.urls[0], partial(lag, absences.copy())) as first:
+                self.assert_has(self.user(name, [first, *self.urls[1:]]).ask("account", name=account), balance=1)
 
     def test_on_a_stalled_chain_streams_stay_and_no_node_gets_a_payment_twice(self):
         keys = self.accounts()

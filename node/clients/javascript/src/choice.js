@@ -52,10 +52,13 @@ function ahead(all, chain, height) {
   return found.sort((a, b) => b.height - a.height).map(({ node }) => node);
 }
 
-/** Whether any node of the first one's chain has a block after this height. @type {(nodes: Endpoint[], height: number) => Promise<boolean>} */
-export async function hasNewerState(nodes, height) {
+/**
+ * The nodes of the first one's chain that have a block after this height, the newest first.
+ * @type {(nodes: Endpoint[], height: number) => Promise<Endpoint[]>}
+ */
+export async function newerNodes(nodes, height) {
   const all = await Promise.all(nodes.map(standing));
-  return ahead(all, all.find(({ chain }) => chain)?.chain, height).length > 0;
+  return ahead(all, all.find(({ chain }) => chain)?.chain, height);
 }
 
 /**

@@ -2,7 +2,7 @@
 // The file is long because it is one public class, with a method for each kind of read.
 
 import { cachedBlocks, checkedBlock } from './block.js';
-import { hasNewerState, mostTelling } from './choice.js';
+import { mostTelling, newerNodes } from './choice.js';
 import { Endpoint, endpointsOf } from './endpoint.js';
 import { readEntry, readPage, source } from './entries.js';
 import { invalid, TintypeError } from './error.js';
@@ -514,15 +514,22 @@ export class Client {
   }
 
   /**
-   * An entry that is missing in the latest state of one node is read again if another node is ahead.
+   * An entry that is missing in the latest state of one node is read again from the nodes that are ahead, the newest first.
    * @type {<T>(at: AtHeight, read: (ask: import('./references.js').AskState) => Promise<T>) => Promise<T>}
    */
   #readState(at, read) {
     return read(this.#askState(at)).catch(async (error) => {
       if (at.height != null || AT_ONE_NODE in Object(at) || this.nodes.length === 1 || !isAbsence(error)) throw error;
       const { height } = error.details;
-      if (!(await hasNewerState(this.nodes.map((url) => this.endpoint(url)), height))) throw error;
-      return read(this.#askState({ minHeight: height + 1 })).catch((other) => Promise.reject(isAbsence(other) ? other : error));
+      const wanted = { minHeight: height + 1, heightOf: (/** @type {any} */ answer) => answer.height };
+      for (const node of await newerNodes(this.nodes.map((url) => this.endpoint(url)), height)) {
+        try {
+          return await read((ask) => this.#freshness.read(node, undefined, wanted, () => ask(this.#checked(node))));
+        } catch (other) {
+          if (other instanceof TintypeError && isAbsence(other)) throw other;
+        }
+      }
+      throw error;
     });
   }
 

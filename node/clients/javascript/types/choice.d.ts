@@ -17,8 +17,11 @@ export type Standing = {
  * @type {(nodes: Endpoint[]) => Promise<Endpoint>}
  */
 export declare function newestNode([first, ...others]: import("./endpoint.js").Endpoint[]): Promise<import("./endpoint.js").Endpoint>;
-/** Whether any node of the first one's chain has a block after this height. @type {(nodes: Endpoint[], height: number) => Promise<boolean>} */
-export declare function hasNewerState(nodes: import("./endpoint.js").Endpoint[], height: number): Promise<boolean>;
+/**
+ * The nodes of the first one's chain that have a block after this height, the newest first.
+ * @type {(nodes: Endpoint[], height: number) => Promise<Endpoint[]>}
+ */
+export declare function newerNodes(nodes: import("./endpoint.js").Endpoint[], height: number): Promise<import("./endpoint.js").Endpoint[]>;
 /**
  * Tells a node that gets no more blocks from a chain that makes none. A node is left behind if its height stays the same
  * while other nodes have a higher one. On a stalled or idle chain all heights are equal, so a stream stays where it is.

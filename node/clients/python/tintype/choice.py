@@ -46,10 +46,10 @@ def newest_node(nodes: Sequence[Node], first: int) -> int:
     return nodes.index(max(standings, key=lambda node: standings[node].rank))
 
 
-def has_newer_state(nodes: Sequence[Node], asked: Node, height: int) -> bool:
-    """Whether any node of the same chain as `asked` has a block after this height."""
+def newer_nodes(nodes: Sequence[Node], asked: Node, height: int) -> list[Node]:
+    """The nodes of the same chain as `asked` that have a block after this height, the newest first."""
     standings = _standings(nodes)
-    return bool(_ahead(standings, standings[asked].chain_id, height))
+    return _ahead(standings, standings[asked].chain_id, height)
 
 
 class LagWatch:

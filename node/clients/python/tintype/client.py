@@ -26,7 +26,7 @@ from .answers import (
     TransactionStatus,
 )
 from .blocks import LightBlock
-from .choice import CURRENT_SECONDS, has_newer_state, newest_node, weight
+from .choice import CURRENT_SECONDS, newer_nodes, newest_node, weight
 from .codec import U64, Address
 from .errors import Error, InputError, NotVerifiedError, RefusedError, error_from
 from .events import follow_blocks, mark_after
@@ -503,17 +503,19 @@ class Client:
         **query: str | int | None,
     ) -> T:
         """Reads from the state of a height, or from the latest one. An entry that is missing in the latest state of
-        one node is read again if another node is ahead."""
+        one node is read again from the nodes that are ahead, the newest first."""
+        read = self._state_request(check, segments, height, min_height, **query)
         try:
-            return self._read_once(check, segments, height, min_height, **query)
+            return self._ask_current(read, min_height)
         except RefusedError as error:
             if height is not None or len(self.nodes) == 1 or not is_absence(error):
                 raise
             absence = error
         absent_at = absence.details["height"]
-        if has_newer_state(self.nodes, self.nodes[self._first % len(self.nodes)], absent_at):
+        for node in newer_nodes(self.nodes, self.nodes[self._first % len(self.nodes)], absent_at):
             try:
-                return self._read_once(check, segments, None, absent_at + 1, **query)
+                with waiting_once():
+                    return read(node, absent_at + 1)
             except Error as error:
                 if is_absence(error):
                     raise
@@ -522,16 +524,17 @@ class Client:
     def _record_at_one_node(self, space: str, key: bytes) -> Record:
         """Like `record`, but faster if the record is missing, because no other node is asked."""
         check = partial(self.checker.record, space=space, key=key)
-        return self._read_once(check, ("spaces", space, "records", key), None, None)
+        return self._ask_current(self._state_request(check, ("spaces", space, "records", key), None, None))
 
-    def _read_once(
+    def _state_request(
         self,
         check: Callable[[Document], T],
         segments: Segments,
         height: int | None,
         min_height: int | None,
         **query: str | int | None,
-    ) -> T:
+    ) -> Callable[[Node, int], T]:
+        """Returns a function that reads from one node, and accepts no latest state below the given height."""
         height = checked_height(height, "height")
         if height is not None and height < (checked_height(min_height, "min_height") or 0):
             raise InputError("malformed", "`height` is below `min_height`", "give only one of them")
@@ -558,7 +561,7 @@ class Client:
             self._floor.rise(state.height, mark)
             return answer
 
-        return self._ask_current(read, min_height)
+        return read
 
     def _space_path(self, name: str) -> Segments:
         if not checked(str, name, "the space"):
