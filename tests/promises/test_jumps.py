@@ -199,7 +199,9 @@ class Gap(Line):
         self.jump("--resync")
         # If the node stopped one block after its snapshot, its write-ahead log decides that block
         # again before the jump. The node then fills the gap after that block, but nothing earlier.
-        backfill = self.program.status("end")["backfill"]
-        first_wanted = backfill["target"] if backfill else self.earliest("end")
-        self.assertGreater(first_wanted, self.paid_at)
+        status = self.program.status("end")
+        if status["backfill"]:
+            self.assertGreater(status["backfill"]["target"], self.paid_at)
+        else:
+            self.assertEqual(status["notices"], [])
         self.assertTrue(self.set_aside())

@@ -233,16 +233,25 @@ class RunningChain(Testnet):
         self.faucet.transfer(account, 1)
         self.wait_for_all_nodes()
 
-        def lag(unsent, path, _):
+        def lagging_node(unsent, path, _):
             if path.startswith("/v1/status"):
                 return 200, json.dumps(lagging_status | {"block_time": int(time.time() * 1000)}).encode()
             if path.startswith("/v1/accounts/"):
                 return unsent.pop(0) if unsent else absences[-1]
             return None
 
+        def load_balancer(unsent, path, _):
+            """Its status is current, but its first read reaches a node that lags."""
+            return unsent.pop() if unsent and path.startswith("/v1/accounts/") else None
+
         for name in USERS:
-            with self.subTest(name), proxy(self.urls[0], partial(lag, absences.copy())) as first:
-                self.assert_has(self.user(name, [first, *self.urls[1:]]).ask("account", name=account), balance=1)
+            first = self.enterContext(proxy(self.urls[0], partial(lagging_node, absences.copy())))
+            others = self.urls[1:]
+            # Only the libraries read twice. A command compares the nodes first, and then reads once.
+            if name in LIBRARIES:
+                others = [self.enterContext(proxy(url, partial(load_balancer, absences[:1]))) for url in others]
+            with self.subTest(name):
+                self.assert_has(self.user(name, [first, *others]).ask("account", name=account), balance=1)
 
     def test_on_a_stalled_chain_streams_stay_and_no_node_gets_a_payment_twice(self):
         keys = self.accounts()

@@ -524,7 +524,7 @@ export class Client {
       const wanted = { minHeight: height + 1, heightOf: (/** @type {any} */ answer) => answer.height };
       for (const node of await newerNodes(this.nodes.map((url) => this.endpoint(url)), height)) {
         try {
-          return await read((ask) => this.#freshness.read(node, undefined, wanted, () => ask(this.#checked(node))));
+          return await read((ask) => this.#freshness.askOne(node, wanted, () => ask(this.#checked(node))));
         } catch (other) {
           if (other instanceof TintypeError && isAbsence(other)) throw other;
         }

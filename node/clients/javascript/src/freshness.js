@@ -20,6 +20,20 @@ const PAUSE_MAX_MS = 250;
 /** The errors that a node may have only because it is behind. */
 const ABSENT = /^(not_found|future_height)$/;
 
+/** @type {<T>(read: () => Promise<T>) => Promise<T>} */
+async function repeatWhileBehind(read) {
+  const deadline = Date.now() + WAIT_MS;
+  for (let pause_ms = PAUSE_MIN_MS; ; pause_ms = Math.min(2 * pause_ms, PAUSE_MAX_MS)) {
+    try {
+      return await read();
+    } catch (/** @type {any} */ error) {
+      const codes = error.details?.codes ?? [error.code];
+      if (ABSENT.test(error.code) || !codes.includes('behind') || Date.now() > deadline) throw error;
+    }
+    await new Promise((resolve) => setTimeout(resolve, pause_ms));
+  }
+}
+
 export class Freshness {
   /** The newest block with a transaction of this client. @type {Position | undefined} */
   written;
@@ -60,17 +74,16 @@ export class Freshness {
     const written = this.written;
     const { nodes } = this.client;
     if (nodes.length > 1 && (nodes[0] !== this.#current.node || Date.now() > this.#current.until)) await (this.#choosing ??= this.#choose());
-    const deadline = Date.now() + WAIT_MS;
-    for (let pause_ms = PAUSE_MIN_MS; ; pause_ms = Math.min(2 * pause_ms, PAUSE_MAX_MS)) {
-      try {
-        // Writes that end during a read do not count for it, or a busy client might never get an
-        // answer.
-        return await this.client.ask((node) => this.read(this.client.endpoint(node), this.written && written, wanted, attempt));
-      } catch (/** @type {any} */ error) {
-        if (ABSENT.test(error.code) || !error.details.codes?.includes('behind') || Date.now() > deadline) throw error;
-      }
-      await new Promise((resolve) => setTimeout(resolve, pause_ms));
-    }
+    // Writes that end during a read do not count for it, or a busy client might never get an answer.
+    return repeatWhileBehind(() => this.client.ask((node) => this.read(this.client.endpoint(node), this.written && written, wanted, attempt)));
+  }
+
+  /**
+   * Waits for this node to reach `wanted.minHeight`, and asks no other.
+   * @type {<T>(node: Target, wanted: Wanted, attempt: (node: Target) => Promise<T>) => Promise<T>}
+   */
+  askOne(node, wanted, attempt) {
+    return repeatWhileBehind(() => this.read(node, undefined, wanted, attempt));
   }
 
   /**

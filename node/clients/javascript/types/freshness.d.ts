@@ -25,6 +25,11 @@ export declare class Freshness {
      */
     ask(wanted: Wanted, attempt: (node: Target) => Promise<T>): Promise<T>;
     /**
+     * Waits for this node to reach `wanted.minHeight`, and asks no other.
+     * @type {<T>(node: Target, wanted: Wanted, attempt: (node: Target) => Promise<T>) => Promise<T>}
+     */
+    askOne(node: import("./endpoint.js").Target, wanted: Wanted, attempt: (node: Target) => Promise<T>): Promise<T>;
+    /**
      * @type {<T>(node: Target, written: Position | undefined, wanted: Wanted, attempt: (node: Target)
      *   => Promise<T>) => Promise<T>}
      */

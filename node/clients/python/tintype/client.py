@@ -480,6 +480,11 @@ class Client:
             self._current = (self._first, time.monotonic() + CURRENT_SECONDS)
         return self._floor.wait_for(self.ask, request, lowest)
 
+    @waiting_once()
+    def _ask_one(self, node: Node, request: Callable[[Node, int], T], min_height: int) -> T:
+        """Waits for this node to reach `min_height`, and asks no other."""
+        return self._floor.wait_for(lambda attempt: attempt(node), request, min_height)
+
     def _list(
         self, check: Callable[..., Page[L]], segments: Segments, height: int | None, min_height: int | None
     ) -> Iterator[L]:
@@ -514,8 +519,7 @@ class Client:
         absent_at = absence.details["height"]
         for node in newer_nodes(self.nodes, self.nodes[self._first % len(self.nodes)], absent_at):
             try:
-                with waiting_once():
-                    return read(node, absent_at + 1)
+                return self._ask_one(node, read, absent_at + 1)
             except Error as error:
                 if is_absence(error):
                     raise
