@@ -214,6 +214,7 @@ fn join(pages: Vec<History>, limit: usize) -> History {
         cut = transactions.last().map(at);
     }
     History {
+        headers: Vec::new(),
         transactions,
         next: cut.map(|(height, index)| format!("{height}-{index}")),
         from_height: from_height.unwrap_or_default(),
@@ -229,6 +230,7 @@ mod tests {
     fn the_heights_that_no_page_covers_are_missing() {
         let missing = |covered: &[(u64, u64)], top| -> Vec<(u64, u64)> {
             let page = |&(from, to): &(u64, u64)| History {
+                headers: Vec::new(),
                 transactions: Vec::new(),
                 next: None,
                 from_height: Height(from),

@@ -17,6 +17,7 @@ mod explained;
 mod follower;
 mod history;
 mod http;
+mod inclusion;
 mod joined_history;
 mod key_range;
 mod lag_watch;
@@ -50,6 +51,7 @@ pub use http::{
     BAD_CERTIFICATE_CODE, CATCH_UP_TIMEOUT, CaFile, Client, Credentials, Lookup, Readiness,
     SeenBlock, WENT_BACK_CODE,
 };
+pub use inclusion::{AnswerWithProof, or_needs_update, proven_receipt};
 pub use joined_history::{JoinedHistory, MissingHeights, get_joined_history, get_program_history};
 pub use key_range::{RecordsInOrder, get_range};
 pub use ledger;

@@ -1,9 +1,9 @@
 //! Builds the paths of requests to a node's HTTP API from the templates in [`api_types::paths`].
 
 use api_types::paths::{
-    ACCOUNT, ACCOUNT_HISTORY, ACCOUNT_MOVEMENTS, BLOCK, CHUNK, LIGHT, LOG, PICTURE, PICTURE_BODIES,
-    PICTURE_TRANSACTIONS, PROGRAM_QUERY, RECORD, RECORD_HISTORY, RECORD_RANGE, RECORDS, ROOT,
-    SNAPSHOT, SPACE, SPACE_HISTORY, STATE_ENTRIES, STATE_PARTS, TRANSACTION,
+    ACCOUNT, ACCOUNT_HISTORY, ACCOUNT_MOVEMENTS, BLOCK, CHUNK, LIGHT, LOG, NONCE, PICTURE,
+    PICTURE_BODIES, PICTURE_TRANSACTIONS, PROGRAM_QUERY, RECORD, RECORD_HISTORY, RECORD_RANGE,
+    RECORDS, ROOT, SNAPSHOT, SPACE, SPACE_HISTORY, STATE_ENTRIES, STATE_PARTS, TRANSACTION,
 };
 pub use api_types::paths::{
     EVENTS, GENESIS, PARAMETERS, PAST, PICTURES, SNAPSHOTS, STATUS, TRANSACTIONS, UPGRADE,
@@ -18,6 +18,10 @@ pub fn transaction(id: &dyn Display) -> String {
 
 pub fn account(address: &dyn Display) -> String {
     fill(ACCOUNT, &[address])
+}
+
+pub fn nonce(address: &dyn Display, nonce: &dyn Display) -> String {
+    fill(NONCE, &[address, nonce])
 }
 
 pub fn account_history(address: &dyn Display) -> String {

@@ -8,7 +8,7 @@ use ledger::{currency::Unit, hash::Address, reference, units::Height};
 /// latest one. Also returns whether that is proven.
 ///
 /// # Errors
-/// `not_found` if the reference is unused, which [does not cover lists](Reference::ABSENCE_NOTE).
+/// `not_found` if the reference is unused.
 /// The details have `verified`, and the `height` of the state.
 pub fn get_reference(
     checker: &ProofChecker<'_>,
@@ -27,9 +27,8 @@ pub fn get_reference(
             "not "
         };
         let message = format!(
-            "{} has applied no reference {text:?} up to height {height} ({not}proven); {}",
+            "{} has applied no reference {text:?} up to height {height} ({not}proven)",
             account.to_bech32(),
-            Reference::ABSENCE_NOTE
         );
         Error { message, ..error }.help(Reference::ABSENCE_HELP)
     })?;

@@ -59,9 +59,18 @@ pub struct SendArgs {
     /// Chain to sign for with --last-valid [default: that of the genesis in --dir]
     #[arg(long, global = true, value_name = "ID", requires = "last_valid")]
     pub chain_id: Option<ChainId>,
-    /// Don't ask before sending a list, or before using a new address or key in hex, which has no checksum
+    /// Don't ask before sending a list
     #[arg(long, short, global = true)]
     pub yes: bool,
+    /// Accept an address or key in hex, which has no checksum, although nobody knows it
+    #[arg(long, global = true)]
+    pub new_address: bool,
+    /// Read amounts as the integers that the ledger stores, such as cents
+    #[arg(long, global = true)]
+    pub raw: bool,
+    /// Pay although an equal payment was left undecided, or the same rows have another label
+    #[arg(long, global = true)]
+    pub again: bool,
 }
 
 impl SendArgs {
@@ -76,6 +85,7 @@ impl SendArgs {
     pub(crate) const fn consent(&self, force: bool) -> Consent {
         Consent {
             yes: self.yes || self.dry_run,
+            new_address: self.new_address,
             force,
         }
     }

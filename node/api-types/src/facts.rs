@@ -4,10 +4,13 @@
 //! only be written: a client that verifies derives them from the verified bytes, as the node does.
 
 use super::{
-    BlockEvent, ExtendedAnswer, ExtendedBlockEvent, ExtendedDetail, Movement, MovementsById,
-    Receipt, TransactionAnswer, TransactionDetail, TransactionStatusKind, programs::exact_json,
+    BlockEvent, ExtendedAnswer, ExtendedBlockEvent, ExtendedDetail, InclusionProof, Movement,
+    MovementsById, Receipt, TransactionAnswer, TransactionDetail, TransactionStatusKind,
+    programs::exact_json,
 };
 use ledger::{
+    block::Header,
+    certificate::Certificate,
     hash::{Address, Hash, TxId},
     keys::PublicKey,
     meaning::{Meaning, Reason, Role, has_unrecognized},
@@ -107,6 +110,17 @@ pub struct TransactionFacts {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub last_valid: Option<Height>,
+    /// The proof that its block contains it. Only with `?proof=true`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub inclusion: Option<InclusionProof>,
+    /// The header of its block. Only for a lookup with `?proof=true`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<Object>))]
+    pub header: Option<Box<Header>>,
+    /// The certificate of that header.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<Object>))]
+    pub certificate: Option<Certificate>,
 }
 
 impl TransactionFacts {

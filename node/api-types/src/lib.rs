@@ -9,6 +9,7 @@ mod absence;
 mod attestations;
 mod events;
 mod facts;
+mod inclusion;
 mod key_range;
 mod key_token;
 mod lists;
@@ -41,6 +42,7 @@ pub use events::{Alarm, BlockEvent, Event, EventPosition, Lagged};
 pub use facts::{
     BlockEventFacts, BlockFacts, ErrorFacts, Extended, PlacedAction, TransactionFacts, TypedAction,
 };
+pub use inclusion::{InclusionProof, ReceiptPageProof, TransactionProof};
 pub use key_range::{ProvenRecord, RecordRange};
 pub use key_token::KeyToken;
 pub use lists::{Accounts, ListedAccount, ListedSpace, SpaceSummary, Spaces};

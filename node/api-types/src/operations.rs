@@ -264,4 +264,8 @@ pub struct History {
     /// Height of the last block that the history covers. Under load this can be older than the latest one.
     #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub to_height: Height,
+    /// The `header` and the `certificate` of each block on this page. Only with `?proof=true`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(feature = "schema", schema(value_type = Vec<Object>))]
+    pub headers: Vec<ledger::block::CertifiedHeader>,
 }

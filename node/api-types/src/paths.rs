@@ -29,6 +29,8 @@ pub const ACCOUNT_HISTORY: &str = "/v1/accounts/{address}/transactions";
 /// The changes of an account's balance.
 pub const ACCOUNT_MOVEMENTS: &str = "/v1/accounts/{address}/movements";
 pub const REFERENCE: &str = "/v1/accounts/{address}/references/{text}";
+/// The transaction that has used a nonce of an account.
+pub const NONCE: &str = "/v1/accounts/{address}/nonces/{nonce}";
 pub const UNIT: &str = "/v1/unit";
 pub const ACCOUNT: &str = "/v1/accounts/{address}";
 /// Lists the spaces, page by page.

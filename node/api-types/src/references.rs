@@ -30,10 +30,8 @@ pub struct Reference {
 }
 
 impl Reference {
-    /// What each answer that a reference is unused must add, or it reads as "nothing was paid".
-    pub const ABSENCE_NOTE: &str = "this does not cover payment lists, which record a reference only with `tx pay --reference-column`";
-    /// The advice that goes with such an answer.
-    pub const ABSENCE_HELP: &str = "if a list may have paid it, look for the payment with `tintype query statement ACCOUNT` before you pay. A transaction with this reference may also still be pending; repeating that one is safe";
+    /// The advice that goes with the answer that a reference is unused.
+    pub const ABSENCE_HELP: &str = "a transaction with this reference may still be pending; sending it again with the same reference is safe";
 
     /// Whether the record with this name would store a reference.
     pub fn is_stored_at(space: &str, key: &[u8]) -> bool {

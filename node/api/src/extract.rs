@@ -152,6 +152,9 @@ pub(super) struct HistoryQuery {
     /// Only for a space: also the failed transactions that call, deploy or renounce its program.
     #[serde(default)]
     pub failed: bool,
+    /// Include the proof of each transaction, and the headers of their blocks.
+    #[serde(default)]
+    pub proof: bool,
 }
 
 /// A page of the movements of a period.
@@ -290,6 +293,18 @@ pub(super) struct WaitQuery {
     /// Seconds to wait until the transaction is in a block.
     #[param(maximum = 60)]
     pub wait: Option<u64>,
+    /// Include the proof that a block contains the transaction.
+    #[serde(default)]
+    pub proof: bool,
+}
+
+#[derive(Clone, Copy, Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct ProofQuery {
+    /// Include the proof that a block contains the transaction.
+    #[serde(default)]
+    pub proof: bool,
 }
 
 /// For paths without parameters: any parameter is an error.

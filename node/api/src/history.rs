@@ -4,11 +4,13 @@ use super::{
     blocks::extended_details,
     error::{ApiError, ApiResult, Json},
     extract::{Call, HistoryQuery, shortened},
+    inclusion::BlockProofs,
     past, query,
     types::{self, ExtendedDetail},
 };
 use crate::handle::{BlockName, HistoryPage, NodeView, Position};
 use ledger::{
+    block::CertifiedHeader,
     state::{entries::Key, failed_calls},
     units::Height,
 };
@@ -30,6 +32,8 @@ pub(super) struct Page {
     next: Option<String>,
     from_height: Height,
     to_height: Height,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    headers: Vec<CertifiedHeader>,
 }
 
 #[utoipa::path(get, path = types::paths::ACCOUNT_HISTORY, tag = "transactions", summary = "Show what an account sent and received",
@@ -86,11 +90,12 @@ fn history(node: &dyn NodeView, subject: &Key, page: &HistoryQuery) -> ApiResult
         }
         Ok::<_, ApiError>(found)
     };
+    let proof = page.proof;
     let page = match subject {
         Key::Space(name) if page.failed => merge(read(subject)?, read(&failed_calls(name))?, limit),
         _ => read(subject)?,
     };
-    let transactions = details(node, &page.positions)?;
+    let (transactions, headers) = details(node, &page.positions, proof)?;
     let is_cut = |last: &Position| page.positions.last() != Some(last);
     let last = transactions.last().map(|last| Position {
         height: last.base.height,
@@ -102,6 +107,7 @@ fn history(node: &dyn NodeView, subject: &Key, page: &HistoryQuery) -> ApiResult
         next: next.map(|at| format!("{}-{}", at.height, at.index)),
         from_height: page.from,
         to_height: page.to,
+        headers,
     }))
 }
 
@@ -133,8 +139,13 @@ pub(super) fn parse_position(text: &str) -> Result<Position, ApiError> {
 }
 
 /// Reads the transactions at these positions, as far as they fit on a page. Neighbours from one
-/// block need a single read.
-fn details(node: &dyn NodeView, positions: &[Position]) -> Result<Vec<ExtendedDetail>, ApiError> {
+/// block need a single read. With `proof`, also returns the headers of their blocks.
+fn details(
+    node: &dyn NodeView,
+    positions: &[Position],
+    proof: bool,
+) -> Result<(Vec<ExtendedDetail>, Vec<CertifiedHeader>), ApiError> {
+    let mut headers = Vec::new();
     let mut details = Vec::with_capacity(positions.len());
     let mut digits = 0;
     for of_block in positions.chunk_by(|a, b| a.height == b.height) {
@@ -143,7 +154,15 @@ fn details(node: &dyn NodeView, positions: &[Position]) -> Result<Vec<ExtendedDe
         };
         let block = past::block(node, &BlockName::Height(first.height))?;
         let indexes: Vec<u32> = of_block.iter().map(|at| at.index).collect();
-        for detail in extended_details(node, &block, &indexes) {
+        let proofs = proof.then(|| BlockProofs::new(&block));
+        headers.extend(proofs.as_ref().map(|proofs| proofs.certified.clone()));
+        for mut detail in extended_details(node, &block, &indexes) {
+            let inclusion = proofs
+                .as_ref()
+                .and_then(|all| all.inclusion(detail.base.index));
+            let receipt_page = inclusion.as_ref().and_then(|one| one.receipt_page.as_ref());
+            digits += receipt_page.map_or(0, |page| page.transaction.len());
+            detail.facts.inclusion = inclusion;
             let receipt = detail.facts.receipt.iter();
             let receipt =
                 receipt.map(|receipt| serde_json::to_vec(receipt).map_or(0, |text| text.len()));
@@ -151,9 +170,9 @@ fn details(node: &dyn NodeView, positions: &[Position]) -> Result<Vec<ExtendedDe
             digits += detail.base.content.transaction.len() + receipt.sum::<usize>();
             details.push(detail);
             if digits >= PAGE_DIGITS_MAX {
-                return Ok(details);
+                return Ok((details, headers));
             }
         }
     }
-    Ok(details)
+    Ok((details, headers))
 }

@@ -30,10 +30,12 @@ mod extract;
 mod guard;
 pub mod handle;
 mod history;
+mod inclusion;
 mod key_range;
 mod lists;
 mod movements;
 mod node;
+mod nonces;
 mod origins;
 mod outcomes;
 mod past;
@@ -113,6 +115,7 @@ struct Api {
     limits: Arc<guard::Limits>,
     streams: Arc<events::SharedByStreams>,
     tokens: Arc<access::Tokens>,
+    trees: Arc<inclusion::RecentTrees>,
     explorer: Arc<explorer::Explorer>,
     /// Becomes true when the node stops. Event streams and waiting clients then end.
     closing: watch::Receiver<bool>,
@@ -133,6 +136,7 @@ impl Api {
             limits: Arc::default(),
             streams: Arc::default(),
             tokens: Arc::default(),
+            trees: Arc::default(),
             explorer: Arc::new(explorer::Explorer::new(explorer)),
             closing,
         }

@@ -97,10 +97,9 @@ pub(super) fn existing<E: Entry>(
     }
     let message = format!("there is no {} at height {}", what(), state_proof.height);
     let error = match E::key(name) {
-        Key::Record { space, key } if Reference::is_stored_at(&space, &key) => ApiError::not_found(
-            format!("{message}; {}", Reference::ABSENCE_NOTE),
-            Reference::ABSENCE_HELP,
-        ),
+        Key::Record { space, key } if Reference::is_stored_at(&space, &key) => {
+            ApiError::not_found(message, Reference::ABSENCE_HELP)
+        }
         _ => ApiError::not_found(message, help),
     };
     Err(if at.proof {

@@ -14,7 +14,7 @@ use ledger::{reference, state::entries::Record};
         ("text" = String, Path, description = "The reference, percent-encoded", min_length = 1, max_length = 128), StateQuery),
     responses(
         (status = 200, description = "Its id and height", body = types::Reference),
-        (status = "4XX", description = "The request is invalid, or the reference is unused. That does not cover payment lists, which record a reference only with `tx pay --reference-column`", body = types::ErrorDocument),
+        (status = "4XX", description = "The request is invalid, or the reference is unused", body = types::ErrorDocument),
     ))]
 pub(super) fn reference(node: &dyn NodeView, call: &Call) -> ApiResult<types::Reference> {
     let account = address(node.genesis(), &call.text_at(2)?)?;

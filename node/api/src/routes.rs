@@ -5,8 +5,8 @@ use super::{
     error::ApiError,
     events, explorer,
     extract::{Call, Path},
-    guard, history, key_range, lists, movements, node, past, pending, pictures, programs, query,
-    records, references, snapshots, states, submit, transactions,
+    guard, history, key_range, lists, movements, node, nonces, past, pending, pictures, programs,
+    query, records, references, snapshots, states, submit, transactions,
     types::{self, paths},
     upgrade,
 };
@@ -127,6 +127,7 @@ fn reading_routes() -> OpenApiRouter<Api> {
         paths::ACCOUNT_HISTORY => read(history::account),
         paths::ACCOUNT_MOVEMENTS => read(movements::of_account),
         paths::REFERENCE => read(references::reference),
+        paths::NONCE => read(nonces::lookup),
         paths::UNIT => read(references::unit),
         paths::SPACES => read(lists::spaces),
         paths::SPACE => read(query::space),

@@ -27,8 +27,28 @@ pub(super) async fn lookup(
     State(api): State<Api>,
     client: Client,
     Path(name): Path,
-    Query(WaitQuery { wait }): Query<WaitQuery>,
+    Query(WaitQuery { wait, proof }): Query<WaitQuery>,
 ) -> ApiResult<ExtendedAnswer> {
+    let mut found = find(&api, &client, &name, wait).await?;
+    if !proof || found.base.height.is_none() || api.trees.try_prove(&mut found) {
+        return Ok(Json(found));
+    }
+    let _permits = api.limits.begin_request(client.address).await;
+    let trees = api.trees.clone();
+    let proven = api.read(move |node| {
+        let mut found = found.clone();
+        trees.prove(node, &mut found);
+        Ok(found)
+    });
+    Ok(Json(proven.await?))
+}
+
+async fn find(
+    api: &Api,
+    client: &Client,
+    name: &str,
+    wait: Option<u64>,
+) -> Result<ExtendedAnswer, ApiError> {
     let started = Instant::now();
     if wait.is_some_and(|seconds| seconds > WAIT_SECONDS_MAX) {
         return Err(ApiError::bad_request(
@@ -36,7 +56,7 @@ pub(super) async fn lookup(
             "wait for a shorter time, and ask again",
         ));
     }
-    let digits = extract::hex_prefix(&name)?;
+    let digits = extract::hex_prefix(name)?;
     let Some(seconds) = wait else {
         let permits = api.limits.begin_request(client.address).await;
         let found = api.read(move |node| match in_past(node, &digits)? {
@@ -45,24 +65,24 @@ pub(super) async fn lookup(
         });
         let found = found.await?;
         drop(permits);
-        return Ok(Json(with_pending_content(&api, &client, found).await?));
+        return with_pending_content(api, client, found).await;
     };
     if api.node.past().is_some() {
         let digits = digits.clone();
         if let Some(found) = api.read(move |node| in_past(node, &digits)).await? {
-            return Ok(Json(found));
+            return Ok(found);
         }
     }
     let id = match digits.parse() {
         Ok(id) => id,
         Err(_) => api.read(move |node| whole_id(node, &digits)).await?,
     };
-    let mut found = wait_for(&api, &client, id, seconds).await?;
+    let mut found = wait_for(api, client, id, seconds).await?;
     found.base.elapsed_ms = Some(started.elapsed().as_millis().try_into().unwrap_or(u64::MAX));
     found.base.content = None;
     found.facts.role = None;
     found.facts.actions = None;
-    Ok(Json(found))
+    Ok(found)
 }
 
 /// Holds no view while it waits.
@@ -155,18 +175,26 @@ fn in_past(node: &dyn NodeView, digits: &str) -> Result<Option<ExtendedAnswer>, 
         return Ok(None);
     }
     let found = past::transaction(node, digits)?;
-    Ok(found.and_then(|(committed, index)| {
-        let header = &committed.block.header;
-        let detail = blocks::detail(&committed, index)?;
-        let inclusion = Inclusion {
-            height: header.height,
-            block: header.hash(),
-            state_root: header.state_root,
-            index,
-            outcome: *committed.outcomes.get(index as usize)?,
-        };
-        Some(with_content(node, detail.id, &inclusion, None, &committed))
-    }))
+    Ok(found.and_then(|(block, index)| at_position(node, &block, index)))
+}
+
+/// The answer about the transaction at a position of a block.
+pub(super) fn at_position(
+    node: &dyn NodeView,
+    block: &CommittedBlock,
+    index: u32,
+) -> Option<ExtendedAnswer> {
+    let header = &block.block.header;
+    let id = blocks::detail(block, index)?.id;
+    let inclusion = Inclusion {
+        height: header.height,
+        block: header.hash(),
+        state_root: header.state_root,
+        index,
+        outcome: *block.outcomes.get(index as usize)?,
+    };
+    let failed = outcomes::remembered(node.backend(), &inclusion);
+    Some(with_content(node, id, &inclusion, failed, block))
 }
 
 /// The answer about a transaction in a block, with what it does.

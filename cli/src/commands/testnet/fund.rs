@@ -41,6 +41,7 @@ pub fn run(context: &Context, args: &FundArgs) -> Result {
     let amount = names.amount(&args.amount)?;
     let transfer = [Operation::Transfer { to, amount }];
     let consent = Consent {
+        new_address: false,
         yes: args.yes,
         force: false,
     };

@@ -27,6 +27,8 @@ use std::time::{Duration, Instant};
 pub struct Consent {
     /// To use hex that nothing confirms, without a question.
     pub yes: bool,
+    /// To use hex that neither the chain nor a local key knows.
+    pub new_address: bool,
     /// To change the validators although the chain may stop.
     pub force: bool,
 }

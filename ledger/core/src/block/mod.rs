@@ -8,13 +8,16 @@
 pub mod rules;
 #[cfg(test)]
 mod tests;
+mod transaction_tree;
+
+pub use transaction_tree::{TransactionPath, TransactionTree, transactions_root};
 
 use crate::{
     certificate::Certificate,
     codec::{self, CodecError},
     hash::{
-        Address, BlockHash, CertificateHash, ChainId, Domain, Hash, Hasher, StateRoot,
-        TransactionIdsHash, TransactionsRoot, TxId, ValidatorSetHash, hash, hash_each,
+        Address, BlockHash, CertificateHash, ChainId, Domain, StateRoot, TransactionIdsHash,
+        TransactionsRoot, TxId, ValidatorSetHash, hash,
     },
     outcome::Outcome,
     transaction::{SignedTransaction, TransactionError, VerifiedTransaction, verify_batch},
@@ -225,39 +228,4 @@ pub enum BlockError {
 pub fn transaction_ids_hash(ids: impl IntoIterator<Item = TxId>) -> TransactionIdsHash {
     let ids = Vec::from_iter(ids.into_iter().map(|id| id.0));
     hash(Domain::TransactionIds, ids.as_flattened()).into()
-}
-
-/// The Merkle root over the transactions and their outcomes. The tree has the shape of RFC 6962, its leaves are (id, outcome
-/// code), and the root also covers the number of leaves.
-pub fn transactions_root<'a>(
-    transactions: impl IntoIterator<Item = (TxId, &'a Outcome)>,
-) -> TransactionsRoot {
-    let leaves = hash_each(
-        Domain::TransactionLeaf,
-        transactions,
-        |(id, outcome), message| {
-            message.extend_from_slice(&id.0);
-            message.extend_from_slice(&(outcome.code as u16).to_be_bytes());
-        },
-    );
-    let count = (leaves.len() as u64).to_be_bytes();
-    Hasher::new(Domain::TransactionInner)
-        .chain(count)
-        .chain(merkle_root(leaves))
-        .finish()
-        .into()
-}
-
-/// Hashes neighbours, level by level. A last node without a neighbour moves up unchanged.
-fn merkle_root(mut level: Vec<Hash>) -> Hash {
-    while level.len() > 1 {
-        let (pairs, last) = level.as_chunks::<2>();
-        let mut parents = hash_each(Domain::TransactionInner, pairs, |[left, right], message| {
-            message.extend_from_slice(&left.0);
-            message.extend_from_slice(&right.0);
-        });
-        parents.extend_from_slice(last);
-        level = parents;
-    }
-    level.pop().unwrap_or_default()
 }

@@ -3,6 +3,7 @@
 //!
 //! `TINTYPE_WRITE_VECTORS=1 cargo test -p tintype-ledger --test ledger vectors` writes them again.
 
+mod inclusions;
 mod operations;
 mod pictures;
 mod transactions;

@@ -29,6 +29,7 @@ fn sent(by: u8, nonce: u64) -> TransactionDetail {
 
 fn page(transactions: &[TransactionDetail], is_last: bool) -> History {
     History {
+        headers: Vec::new(),
         transactions: transactions.to_vec(),
         next: (!is_last).then(|| "1-0".to_owned()),
         from_height: Height(1),

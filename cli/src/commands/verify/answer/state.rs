@@ -167,11 +167,7 @@ impl SavedAnswer<'_> {
                 let name = (space, hex::decode(&key_hex).map_err(unreadable)?);
                 checker.verify_absent::<entries::Record>(&state, &name)?;
                 let key = key_text(&String::from_utf8_lossy(&name.1), &key_hex);
-                let about = format!("record {key:?} in space {:?}, which does not exist", name.0);
-                match api::Reference::is_stored_at(&name.0, &name.1) {
-                    true => format!("{about}; {}", api::Reference::ABSENCE_NOTE),
-                    false => about,
-                }
+                format!("record {key:?} in space {:?}, which does not exist", name.0)
             }
             AbsentEntry::Reference {
                 account,
@@ -183,8 +179,7 @@ impl SavedAnswer<'_> {
                 );
                 checker.verify_absent::<entries::Record>(&state, &name)?;
                 format!(
-                    "reference {text:?} of account {account}, which is not recorded up to this height; {}",
-                    api::Reference::ABSENCE_NOTE
+                    "reference {text:?} of account {account}, which is not recorded up to this height"
                 )
             }
         };
