@@ -32,10 +32,10 @@ async function load(file) {
 async function send({ key, orders, seconds }) {
   if (!senders.has(key)) senders.set(key, client.sender(await load(key)));
   const withBytes = (operation) => (operation.code ? { ...operation, code: Buffer.from(operation.code, 'hex') } : operation);
-  const sendOne = ({ operations, reference }) =>
+  const sendOne = ({ operations, reference, again, new_address }) =>
     senders
       .get(key)
-      .send(operations.map(withBytes), { timeout_ms: seconds * 1000, ...(reference && { reference }) })
+      .send(operations.map(withBytes), { timeout_ms: seconds * 1000, ...(reference && { reference }), ...(again && { again }), ...(new_address && { newAddress: true }) })
       .then(
         (committed) => ({ ...committed, status: 'committed' }),
         (error) => ({ ...failure(error), status: error.code === 'timeout' ? 'unknown' : 'failed' }),
@@ -74,11 +74,19 @@ async function events({ start, until, after, account, seconds }) {
   return { blocks };
 }
 
+/** libfaketime moves only the wall clock. */
+async function skip({ seconds }) {
+  const now = performance.now.bind(performance);
+  performance.now = () => now() + seconds * 1000;
+  return {};
+}
+
 function answer(request) {
   const { name, space, account, height, limit, reverse } = request;
   const key = request.key_hex && Buffer.from(request.key_hex, 'hex');
   return {
     send: () => send(request),
+    skip: () => skip(request),
     account: () => client.account(name, { height }),
     reference: () => client.reference(account, name),
     accounts: () => list('accounts', (page) => client.accounts(page), height),

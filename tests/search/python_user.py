@@ -2,6 +2,7 @@
 
 import json
 import sys
+import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, is_dataclass
 from functools import cache
@@ -24,8 +25,8 @@ def failure(error: tintype.Error) -> Any:
 def send(key: str, order: Any, seconds: int) -> Any:
     operations = tintype.Transaction.decode(bytes.fromhex(order["draft"])).operations
     try:
-        once = {"reference": order["reference"]} if "reference" in order else {}
-        return sender(key).send(*operations, timeout=seconds, **once)
+        options = {name: order[name] for name in ("reference", "again", "new_address") if name in order}
+        return sender(key).send(*operations, timeout=seconds, **options)
     except tintype.Error as error:
         return failure(error) | {"status": "unknown" if isinstance(error, tintype.UndecidedError) else "failed"}
 
@@ -56,6 +57,11 @@ def answer(request: Any) -> Any:
             sender(request["key"])
             with ThreadPoolExecutor() as pool:
                 return list(pool.map(lambda order: send(request["key"], order, request["seconds"]), request["orders"]))
+        case "skip":
+            # libfaketime moves only the wall clock.
+            monotonic = time.monotonic
+            time.monotonic = lambda: monotonic() + request["seconds"]
+            return {}
         case "account":
             return client.account(name, **at)
         case "reference":

@@ -167,7 +167,9 @@ class CommandLine:
                 words = ["tx", "delete", space, name.decode()]
             case _:
                 words = ["tx", "batch", self._file(json.dumps(operations, separators=(",", ":")).encode())]
-        return [*words, "--key", key, *(["--reference", order["reference"]] if "reference" in order else [])]
+        words += ["--reference", order["reference"]] if "reference" in order else []
+        flags = [f"--{name.replace('_', '-')}" for name in ("again", "new_address") if order.get(name)]
+        return [*words, "--key", key, *flags]
 
     def _file(self, content: bytes) -> str:
         with tempfile.NamedTemporaryFile(dir=self.program.folder, prefix="input-", delete=False) as file:
@@ -177,10 +179,15 @@ class CommandLine:
     def _send(self, key: str, orders: list[Any], seconds: int, valid_for: int | None, waits: bool) -> Any:
         options = ["--timeout", seconds, *(["--valid-for", valid_for] if valid_for else [])]
         lines = [[*self.words_for(order, key), *options] for order in orders]
+
+        def run(line: list[object]) -> Any:
+            code, answer = command(self.program, *self.place, *line)
+            return without_null_error(answer) | {"exit_code": code}
+
         if not waits:
-            return [self.run(*line, "--no-wait") for line in lines]
+            return [run([*line, "--no-wait"]) for line in lines]
         with ThreadPoolExecutor() as pool:
-            return list(pool.map(lambda line: self.run(*line), lines))
+            return list(pool.map(run, lines))
 
     @staticmethod
     def _query(do: str, request: Any) -> list[object]:

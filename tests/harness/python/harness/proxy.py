@@ -16,6 +16,11 @@ from harness.program import HTTP, TIMEOUT_SECONDS
 UNKNOWN_PATH = json.dumps({"error": {"code": "not_found", "message": "no such path", "help": ""}}).encode()
 
 
+class Server(ThreadingHTTPServer):
+    # With the default of 5, a client that opens several connections at once waits a second for some.
+    request_queue_size = 128
+
+
 def without_paths(node: str, pattern: str) -> AbstractContextManager[str]:
     """Makes a node look like one of a release that lacks some paths."""
     return proxy(node, lambda path, _: (404, UNKNOWN_PATH) if re.search(pattern, path) else None)
@@ -51,7 +56,7 @@ def proxy(node: str, answer: Callable[[str, bytes | None], tuple[int, bytes] | N
             self.end_headers()
             self.wfile.writelines(parts)
 
-    with ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
+    with Server(("127.0.0.1", 0), Handler) as server:
         Thread(target=server.serve_forever, daemon=True).start()
         try:
             yield f"http://127.0.0.1:{server.server_port}"

@@ -1,0 +1,436 @@
+"""One table of conversations with a lying node, for the command line and the three clients.
+
+They test what a sender may conclude (docs/reference/transactions.md). Each conversation has its own
+payer, recipient, user and mock. It is judged by what the calls report, and by the recipient's balance
+on the real chain once the mock has passed on all that it ever got.
+"""
+
+import itertools
+import shutil
+import time
+import unittest
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from dataclasses import replace
+from functools import partial
+from threading import Lock
+from types import SimpleNamespace
+
+import lies
+from harness.fixtures import set_clock
+from harness.program import TIMEOUT_SECONDS, eventually, fetch
+from harness.proxy import proxy
+from harness.scene import LAST_VALID, Scene
+from liar import HONEST, Liar, Lie, nothing
+from model import reserved
+from orders import Verdict
+from users import CommandLine, Library, order_for
+
+from tintype import SecretKey, Transaction, Transfer
+
+AMOUNT, FUNDS = 1000, 20_000
+AT_ONCE = 16
+# For calls that must end with a result, and for those that can only time out.
+PATIENT_SECONDS = TIMEOUT_SECONDS // 2
+HURRIED_SECONDS = (3, 10, 30)
+# A repeat is late after ten minutes.
+SOON_SECONDS, LATE_SECONDS = 8 * 60, 11 * 60
+EQUAL_PAYMENTS = 6
+SILENT = lies.ABOUT_A_SUCCESS["pending for ever"]
+STALLED = Lie(passes_on=False)
+
+
+class TooSlow(Exception):
+    """On a busy machine, a call in a hurry has timed out before it sent anything."""
+
+
+class Chain:
+    """The real node, which the test reads and writes without any sender."""
+
+    def __init__(self, program):
+        self.url = program.url("testnet/node0")
+        self.id = program.status("testnet/node0")["chain_id"]
+        self.faucet, self.lock = SecretKey.load(program.folder / "testnet/keys/faucet"), Lock()
+        self.nonces = itertools.count(self.account(self.faucet.address)["nonce"])
+
+    def account(self, address):
+        return fetch(f"{self.url}/v1/accounts/{address}")
+
+    def look_up(self, id):
+        return fetch(f"{self.url}/v1/transactions/{id}?wait=5")
+
+    def post(self, key, nonce, operations):
+        tx = Transaction.sign(key, self.id, nonce, LAST_VALID, operations)
+        fetch(f"{self.url}/v1/transactions", [tx.encoded.hex()])
+        return tx.id
+
+    def await_commit(self, id):
+        eventually("it is committed", lambda: self.look_up(id)["status"] == "committed")
+        return id
+
+    def commit(self, key, nonce, *operations):
+        return self.await_commit(self.post(key, nonce, operations))
+
+    def fund(self, *keys):
+        with self.lock:
+            id = self.post(self.faucet, next(self.nonces), [Transfer(key.address, FUNDS) for key in keys])
+        self.await_commit(id)
+
+
+class Talk(unittest.TestCase):
+    """One user's side of a conversation, with assertions about it."""
+
+    def __init__(self, program, chain, cleanup, name, hurried_seconds):
+        super().__init__()
+        self.chain, self.cleanup, self.name, self.hurried_seconds = chain, cleanup, name, hurried_seconds
+        self.payer, self.recipient = SecretKey.create(), SecretKey.create()
+        chain.fund(self.payer, self.recipient)
+        self.desk = program.folder / self.payer.address
+        self.desk.mkdir()
+        self.key_file = self.desk / "payer"
+        self.key_file.touch(0o600)
+        self.key_file.write_text(self.payer.seed)
+        self.program = replace(program, env=dict(program.env), cleanup=cleanup)
+        self.liar, self.amount = Liar(chain.url), AMOUNT
+
+    def begin(self, lie, has_second_node=False, trusts=True):
+        self.liar.lie = lie
+        urls = [self.cleanup.enter_context(proxy(self.chain.url, self.liar.answer)), self.chain.url]
+        urls = urls[: 1 + has_second_node]
+        genesis = shutil.copy(self.program.folder / "testnet/genesis.json", self.desk) if trusts else ""
+        net = SimpleNamespace(program=self.program, genesis_file=genesis)
+        if self.name == "commands":
+            self.user = CommandLine(net, self.desk, SimpleNamespace(name="all", url=",".join(urls)), also_as_text=False)
+        else:
+            self.user = Library(self.name, net, [SimpleNamespace(url=url) for url in urls])
+
+    def use_own_clock(self):
+        """Call it before `begin`."""
+        set_clock(self.program, int(time.time()))
+        del self.program.env["FAKETIME"]
+        self.program.env |= {"FAKETIME_TIMESTAMP_FILE": str(self.desk / "clock"), "FAKETIME_NO_CACHE": "1"}
+        self.clock = 0
+        (self.desk / "clock").write_text("+0")
+
+    def skip(self, seconds):
+        self.clock += seconds
+        (self.desk / "next-clock").write_text(f"+{self.clock}")
+        (self.desk / "next-clock").replace(self.desk / "clock")
+        if self.name in ("python", "javascript"):
+            self.user.ask("skip", seconds=seconds)
+
+    def pay_many(self, count, seconds=PATIENT_SECONDS, **options):
+        draft = Transaction.sign(self.payer, self.chain.id, 0, 1, [Transfer(self.recipient.address, self.amount)])
+        orders = [order_for(draft) | options] * count
+        answers = self.user.ask(
+            "send", key=str(self.key_file), orders=orders, seconds=seconds, valid_for=None, waits=True
+        )
+        for answer in answers:
+            verdict = Verdict.read(answer)
+            self.liar.transcript.append(f"=> {verdict} {answer.get('error', {}).get('message', ''):.200}")
+        if seconds != PATIENT_SECONDS and not self.liar.payments:
+            raise TooSlow
+        for answer in answers:
+            self.check_report(answer)
+        return answers
+
+    def pay(self, **options):
+        return self.pay_many(1, **options)[0]
+
+    def pay_in_a_hurry(self, **options):
+        return self.pay(seconds=self.hurried_seconds, **options)
+
+    def check_report(self, answer):
+        """A reported block is the true one, and a command's exit code agrees with its status."""
+        verdict = Verdict.read(answer)
+        if verdict.code == "already_sent":
+            verdict = Verdict("failed")
+        if verdict.status == "committed" or verdict.status == "failed" and verdict.height:
+            self.assertEqual(verdict, replace(Verdict.read(self.chain.look_up(verdict.id)), last_valid=None))
+        exit_codes = (1, 5) if verdict.is_open else (0,) if verdict.status == "committed" else (3,)
+        self.assertIn(answer.get("exit_code", exit_codes[0]), exit_codes, verdict)
+
+    def assert_undecided(self, answer):
+        self.assertTrue(Verdict.read(answer).is_open, "the result must be undecided")
+
+    def assert_decided(self, answer, repeated=None):
+        verdict = Verdict.read(answer)
+        wanted = ("committed", None) if self.amount == AMOUNT else ("failed", "insufficient_balance")
+        self.assertEqual((verdict.status, verdict.code), wanted)
+        self.assertTrue(verdict.height, "the result names no block")
+        if repeated is not None and verdict.status == "committed":
+            self.assertEqual(bool(answer.get("repeated")), repeated, "the field `repeated`")
+
+    def assert_paid(self, times):
+        self.liar.release()
+        for id in list(self.liar.payments):
+            eventually("no payment waits", lambda id=id: not self.is_next(id))
+        paid = self.chain.account(self.recipient.address)["balance"] - FUNDS
+        self.assertEqual(paid, times * AMOUNT, "what the recipient has got")
+
+    def is_next(self, id):
+        """Whether a payment waits, and not behind a gap."""
+        account = self.chain.account(self.payer.address)
+        return account["nonce"] <= self.liar.payments[id].nonce < account["next_nonce"]
+
+    def stop_lying(self):
+        self.liar.lie = HONEST
+        self.liar.transcript.append("the node is honest from now on")
+
+    def time_out(self, lie):
+        self.begin(lie)
+        self.assert_undecided(answer := self.pay_in_a_hurry())
+        return answer
+
+
+def finds_the_result(talk, lie, amount=AMOUNT, **setting):
+    talk.amount = amount
+    talk.begin(lie, **setting)
+    talk.assert_decided(talk.pay(), repeated=False)
+    talk.assert_paid(amount == AMOUNT)
+
+
+def is_not_fooled(talk, lie, amount=AMOUNT, **setting):
+    """The call is undecided, unless it finds the truth in a block's list or a proof. Its repeat has the result."""
+    talk.amount = amount
+    talk.begin(lie, **setting)
+    answer = talk.pay_in_a_hurry()
+    if not lie.serves_blocks or not lie.passes_on:
+        talk.assert_undecided(answer)
+    if Verdict.read(answer).is_open:
+        talk.stop_lying()
+        talk.assert_decided(talk.pay(), repeated=True if lie.passes_on else None)
+    else:
+        talk.assert_decided(answer, repeated=False)
+    talk.assert_paid(amount == AMOUNT)
+
+
+def is_not_fooled_by_decoys(talk, lie):
+    """The payment gets nonce 1. So did a transaction of another account, and one that its key signed for a third."""
+    chain, other, third = talk.chain, SecretKey.create(), SecretKey.create()
+    chain.fund(other, third)
+    any_transfer = Transfer(chain.faucet.address, 1)
+    chain.commit(other, 0, any_transfer)
+    chain.commit(third, 0, reserved("key", talk.payer.public_key))
+    talk.liar.decoys = {
+        "earlier nonce": chain.commit(talk.payer, 0, any_transfer),
+        "other account": chain.commit(other, 1, any_transfer),
+        "same key": chain.commit(talk.payer.for_account(third.address), 1, any_transfer),
+    }
+    is_not_fooled(talk, lie)
+
+
+def repeats_a_refusal(talk, code, passes_on, **setting):
+    """A withheld payment reaches the node just before any new version of it."""
+    talk.begin(Lie(lies.refused(code), nothing, passes_on), **setting)
+    answer = talk.pay_in_a_hurry()
+    if Verdict.read(answer).status != "committed":
+        talk.liar.lie = Lie(on_arrival=lambda _: talk.liar.release())
+        talk.assert_decided(talk.pay(), repeated=True if passes_on else None)
+    talk.assert_paid(1)
+
+
+def racing(talk, lie, rival_operation):
+    """Another app uses the nonce of the first payment, just before the node gets that."""
+
+    def race(payment):
+        if len(talk.liar.payments) == 1:
+            talk.chain.commit(talk.payer, payment.nonce, rival_operation)
+
+    return replace(lie, on_arrival=race)
+
+
+def loses_a_race(talk, to_an_equal_payment=False, **setting):
+    to = talk.recipient if to_an_equal_payment else talk.chain.faucet
+    talk.begin(racing(talk, HONEST, Transfer(to.address, AMOUNT)), **setting)
+    talk.assert_decided(talk.pay(), repeated=False)
+    talk.assert_paid(1 + to_an_equal_payment)
+
+
+def loses_a_race_without_proof(talk):
+    talk.time_out(racing(talk, Lie(is_old=True), Transfer(talk.chain.faucet.address, 1)))
+    talk.assert_paid(0)
+    talk.stop_lying()
+    talk.assert_decided(talk.pay())
+    talk.assert_paid(1)
+
+
+def loses_a_race_at_an_old_node(talk):
+    finds_the_result(talk, racing(talk, Lie(is_old=True), Transfer(talk.chain.faucet.address, 1)), has_second_node=True)
+
+
+def repeats_until_the_chain_resumes(talk):
+    """Once the caller has the result, the same call is a new payment."""
+    talk.time_out(STALLED)
+    talk.assert_undecided(talk.pay_in_a_hurry())
+    talk.liar.release()
+    talk.stop_lying()
+    talk.assert_decided(talk.pay(), repeated=True)
+    talk.assert_paid(1)
+    talk.assert_decided(talk.pay(), repeated=False)
+    talk.assert_paid(2)
+
+
+def pays_again_on_purpose(talk):
+    talk.time_out(SILENT)
+    talk.stop_lying()
+    talk.assert_decided(talk.pay(again=True), repeated=False)
+    talk.assert_paid(2)
+    talk.assert_decided(talk.pay(), repeated=False)
+    talk.assert_paid(3)
+
+
+def pays_another_amount_in_between(talk):
+    talk.time_out(SILENT)
+    talk.stop_lying()
+    talk.amount = FUNDS + 1
+    talk.assert_decided(talk.pay())
+    talk.amount = AMOUNT
+    talk.assert_decided(talk.pay(), repeated=True)
+    talk.assert_paid(1)
+
+
+def repeats_every_few_minutes(talk):
+    """The ten minutes count from the last attempt."""
+    talk.use_own_clock()
+    talk.time_out(SILENT)
+    talk.skip(SOON_SECONDS)
+    talk.assert_undecided(talk.pay_in_a_hurry())
+    talk.skip(SOON_SECONDS)
+    talk.stop_lying()
+    talk.assert_decided(talk.pay(), repeated=True)
+    talk.assert_paid(1)
+
+
+def repeats_late(talk):
+    talk.use_own_clock()
+    talk.time_out(SILENT)
+    talk.stop_lying()
+    talk.skip(LATE_SECONDS)
+    [id] = talk.liar.payments
+    first = {"id": id, "status": "committed", "height": talk.chain.look_up(id)["height"]}
+    for _ in range(2):
+        answer = talk.pay()
+        talk.assertEqual(Verdict.read(answer).code, "already_sent")
+        talk.assertEqual((answer | answer["error"])["first"], first)
+    talk.assert_paid(1)
+    talk.assert_decided(talk.pay(again=True), repeated=False)
+    talk.assert_paid(2)
+
+
+def repeats_late_after_a_rival(talk):
+    """The first call is proven to have paid nothing."""
+    talk.use_own_clock()
+    talk.time_out(STALLED)
+    talk.chain.commit(talk.payer, 0, Transfer(talk.chain.faucet.address, 1))
+    talk.stop_lying()
+    talk.skip(LATE_SECONDS)
+    talk.assert_decided(talk.pay(), repeated=False)
+    talk.assert_paid(1)
+
+
+def pays_many_at_once(talk, lie):
+    talk.begin(lie)
+    answers = talk.pay_many(EQUAL_PAYMENTS)
+    for answer in answers:
+        talk.assert_decided(answer, repeated=False)
+    talk.assertEqual(len({answer["id"] for answer in answers}), EQUAL_PAYMENTS)
+    talk.assert_paid(EQUAL_PAYMENTS)
+
+
+def repeats_many_at_once(talk):
+    """Each undecided call is taken over by one repeat."""
+    talk.begin(SILENT)
+    for answer in talk.pay_many(EQUAL_PAYMENTS // 2, talk.hurried_seconds):
+        talk.assert_undecided(answer)
+    talk.stop_lying()
+    answers = talk.pay_many(EQUAL_PAYMENTS)
+    for answer in answers:
+        talk.assert_decided(answer)
+    talk.assertEqual(len({answer["id"] for answer in answers}), EQUAL_PAYMENTS)
+    talk.assert_paid(EQUAL_PAYMENTS)
+
+
+def rows(script, table, *names, suffix="", **arguments):
+    return {name + suffix: partial(script, lie=table[name], **arguments) for name in names or table}
+
+
+TOO_MUCH = {"amount": FUNDS + 1}
+SECOND = {"has_second_node": True, "suffix": ", with a second node"}
+NO_TRUST = {"trusts": False, "suffix": ", without a root of trust"}
+CONVERSATIONS: dict[str, Callable[[Talk], None]] = {
+    "a timeout, and repeats until the chain resumes": repeats_until_the_chain_resumes,
+    "a timeout, and a repeat every few minutes": repeats_every_few_minutes,
+    "a timeout, and `again`": pays_again_on_purpose,
+    "a timeout, another payment, and a repeat": pays_another_amount_in_between,
+    "a timeout, and a late repeat": repeats_late,
+    "a timeout, a rival, and a late repeat": repeats_late_after_a_rival,
+    "equal payments time out, and more follow at once": repeats_many_at_once,
+    "equal payments at once": partial(pays_many_at_once, lie=HONEST),
+    "equal payments at once, all called stale": partial(pays_many_at_once, lie=Lie(lies.STALE)),
+    "a race": loses_a_race,
+    "a race, without a root of trust": partial(loses_a_race, trusts=False),
+    "a race against an equal payment": partial(loses_a_race, to_an_equal_payment=True),
+    "a race at 0.1.7": loses_a_race_without_proof,
+    "a race at 0.1.7, with a second node": loses_a_race_at_an_old_node,
+    "a failure at 0.1.7": partial(finds_the_result, lie=Lie(is_old=True), **TOO_MUCH),
+    **{
+        f"{code} for a payment that is passed on {'at once' if passes_on else 'later'}": partial(
+            repeats_a_refusal, code=code, passes_on=passes_on
+        )
+        for code in ("insufficient_for_fee", "invalid_signature")
+        for passes_on in (True, False)
+    },
+    **rows(finds_the_result, lies.WITH_A_PROOF),
+    **rows(is_not_fooled, lies.ABOUT_A_SUCCESS | lies.ABOUT_A_WITHHELD_ONE),
+    **rows(is_not_fooled, lies.ABOUT_A_FAILURE, **TOO_MUCH),
+    **rows(is_not_fooled_by_decoys, lies.WITH_DECOYS),
+    **rows(is_not_fooled, lies.ABOUT_A_SUCCESS, "stale_nonce, and a rival in a forged block", **NO_TRUST),
+    **rows(is_not_fooled, lies.ABOUT_A_FAILURE, "called committed in a forged block", **TOO_MUCH, **NO_TRUST),
+    **rows(finds_the_result, lies.ABOUT_A_SUCCESS, *lies.ABOUT_THE_NONCE, **SECOND),
+    **rows(finds_the_result, lies.ABOUT_A_SUCCESS, "stale_nonce from 0.1.7", "pending for ever", **SECOND),
+    **rows(finds_the_result, lies.ABOUT_A_SUCCESS, "called failed", "a missing path", "a false path", **SECOND),
+    **rows(finds_the_result, lies.ABOUT_A_WITHHELD_ONE, **SECOND),
+    **rows(finds_the_result, lies.ABOUT_A_FAILURE, "called committed in a forged block", **TOO_MUCH, **SECOND),
+}
+
+
+class Conversations(Scene):
+    @classmethod
+    def prepare(cls):
+        cls.program.start_testnet(f"--validators 1 --snapshot-interval {LAST_VALID}")
+        cls.chain = Chain(cls.program)
+
+    def converse(self, name, script):
+        for seconds in HURRIED_SECONDS:
+            with ExitStack() as cleanup:
+                talk = Talk(self.program, self.chain, cleanup, name, seconds)
+                try:
+                    return script(talk)
+                except TooSlow:
+                    continue
+                except Exception as error:
+                    lines = [line for line, _ in itertools.groupby(talk.liar.transcript)]
+                    error.add_note("\n".join(lines if len(lines) < 30 else [*lines[:14], "...", *lines[-14:]]))
+                    raise
+        self.fail("no payment has reached the node")
+
+    def check(self, name):
+        with ThreadPoolExecutor(AT_ONCE) as pool:
+            tasks = {title: pool.submit(self.converse, name, script) for title, script in CONVERSATIONS.items()}
+        for title, task in tasks.items():
+            with self.subTest(title):
+                task.result()
+
+    def test_commands(self):
+        self.check("commands")
+
+    def test_rust(self):
+        self.check("rust")
+
+    def test_python(self):
+        self.check("python")
+
+    def test_javascript(self):
+        self.check("javascript")
