@@ -1,6 +1,6 @@
 //! Asks one node after the other, until one has the data.
 
-use crate::{Client, Error, ErrorKind, http::CURRENT_AGE_MAX};
+use crate::{Client, Error, ErrorKind, http::CURRENT_AGE_MAX, proof_checker::is_old_state};
 use ledger::units::Height;
 use serde_json::{Map, Value};
 use std::time::Duration;
@@ -43,7 +43,8 @@ impl ReadFailure for Error {
 /// Like [`from_nodes_in_order`], but does not rely on a node that is behind the others.
 ///
 /// Every 5 s, it checks that the first node still gets blocks, and otherwise begins with the newest
-/// node. If a state lacks the entry, `read` runs again with a node that has a newer one.
+/// node. If a state lacks the entry, `read` runs again with a node that has a newer one. The nodes
+/// share the newest block that was verified through any of them.
 ///
 /// # Errors
 /// As [`from_nodes_in_order`].
@@ -55,6 +56,11 @@ pub fn from_any_node<T, E: ReadFailure>(
     let mut nodes = Vec::from_iter(further.by_ref().take(COMPARED_NODES_MAX));
     if nodes.len() < 2 {
         return from_nodes_in_order(nodes, read);
+    }
+    let seen = nodes.iter().filter_map(Client::newest_block);
+    if let Some(newest) = seen.max_by_key(|block| block.time) {
+        let whole = nodes.iter().filter(|node| !node.currency.is_space_follower);
+        whole.for_each(|node| node.note_verified(newest));
     }
     if let Some(best) = current_node(&nodes) {
         nodes[..=best].rotate_right(1);
@@ -121,11 +127,15 @@ pub fn from_nodes_in_order<T, E: ReadFailure>(
     mut read: impl FnMut(&Client) -> Result<T, E>,
 ) -> Result<T, E> {
     let mut failures = Vec::new();
-    for node in nodes {
+    let mut has_waited = false;
+    for mut node in nodes {
+        // On a stalled chain, each further node would take as long as the first.
+        node.currency.waits &= !has_waited;
         let error = match read(&node) {
             Ok(answer) => return Ok(answer),
             Err(error) => error,
         };
+        has_waited |= is_old_state(error.details());
         let rank = OF_ONE_NODE.iter().position(|code| *code == error.code());
         let Some(rank) = rank.filter(|_| !is_absence(&error)) else {
             return Err(error);

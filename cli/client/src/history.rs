@@ -22,6 +22,12 @@ pub fn get_history(
     subject: &Key,
     path: &str,
 ) -> Result<(History, bool)> {
+    if !path
+        .split(['?', '&'])
+        .any(|part| part.starts_with("before="))
+    {
+        checker.current_height()?;
+    }
     let (history, _, verified) = get_with_movements(checker, client, subject, path)?;
     Ok((history, verified))
 }

@@ -86,7 +86,10 @@ fn get_joined(
     let top = match before.and_then(position) {
         Some((height, index)) => Height(height.0.saturating_sub(u64::from(index == 0))),
         // The index of a history can lag behind the node's blocks.
-        None => client.get::<Status>(paths::STATUS)?.height,
+        None => match checker.current_height()? {
+            Some(height) => height,
+            None => client.get::<Status>(paths::STATUS)?.height,
+        },
     };
     let mut movements = MovementsById::default();
     let first = get_page((checker, client), subject, before, limit, &mut movements)?;

@@ -1,6 +1,6 @@
 //! Lists records in the order of their keys. Each record is proven, but not that none is missing.
 
-use crate::{Client, Lookup, ProofChecker, Result, paths, query};
+use crate::{Client, Lookup, ProofChecker, Result, paths, proof_checker::WantedState, query};
 use api_types::{RecordRange, Space, SpaceRecord, StateProof};
 use ledger::{
     light::VerifiedState,
@@ -37,16 +37,15 @@ pub fn get_range(
     limit: usize,
     height: Option<Height>,
 ) -> Result<RecordsInOrder> {
-    let mut all = get_page(checker, client, (space, range), limit, height)?;
+    let page = |range: &KeyRange, limit, height| {
+        checker.read_state(height, |wanted| {
+            get_page(checker, client, (space, range), limit, (height, wanted))
+        })
+    };
+    let mut all = page(range, limit, height)?;
     while let Some(next) = all.next.clone().filter(|_| all.records.len() < limit) {
         let (rest, height) = (range.clone().continued_at(next), all.state_proof.height);
-        let page = get_page(
-            checker,
-            client,
-            (space, &rest),
-            limit - all.records.len(),
-            Some(height),
-        )?;
+        let page = page(&rest, limit - all.records.len(), Some(height))?;
         all.records.extend(page.records);
         (all.next, all.verified) = (page.next, all.verified && page.verified);
     }
@@ -72,7 +71,7 @@ fn get_page(
     client: &Client,
     (space, range): (&str, &KeyRange),
     limit: usize,
-    height: Option<Height>,
+    (height, wanted): (Option<Height>, WantedState),
 ) -> Result<RecordsInOrder> {
     let limit = limit.min(PAGE_RECORDS_MAX);
     let page: RecordRange = match client.lookup(&path(space, range, limit, height))? {
@@ -99,10 +98,7 @@ fn get_page(
     {
         return Err(invalid("its records are not the first ones of the range"));
     }
-    if height.is_some_and(|height| height != page.state_proof.height) {
-        return Err(invalid("it is for another height than requested"));
-    }
-    let verified = checker.verify_proof(&page.state_proof, |state, proof| {
+    let verified = checker.verify_state(wanted, &page.state_proof, |state, proof| {
         check_records(state, space, &page, &keys)?;
         state
             .entry::<entries::Space>(space, proof)

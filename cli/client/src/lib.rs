@@ -42,14 +42,15 @@ pub use answer::{
 };
 pub use any_node::{ReadFailure, from_any_node, from_nodes_in_order};
 pub use api_types as api;
+pub use clock::age_text;
 pub use entries::get_entries;
 pub use error::{Error, ErrorKind, Result};
 pub use explained::Explained;
 pub use follower::Follower;
 pub use history::get_history;
 pub use http::{
-    BAD_CERTIFICATE_CODE, CATCH_UP_TIMEOUT, CaFile, Client, Credentials, Lookup, Readiness,
-    SeenBlock, WENT_BACK_CODE,
+    BAD_CERTIFICATE_CODE, CATCH_UP_TIMEOUT, CaFile, Client, Credentials, DEFAULT_MAX_AGE, Lookup,
+    Readiness, SeenBlock, WENT_BACK_CODE,
 };
 pub use inclusion::{AnswerWithProof, or_needs_update, proven_receipt};
 pub use joined_history::{JoinedHistory, MissingHeights, get_joined_history, get_program_history};

@@ -87,7 +87,7 @@ fn fetch_picture(
     client: &Client,
     height: Height,
 ) -> Result<(PictureList, Picture, bool)> {
-    let (list, verified) = get_pictures(checker)?;
+    let (list, verified) = get_pictures(&checker.clone().any_age())?;
     let picture = get_listed_picture(checker, client, &list, height)?;
     Ok((list, picture, verified))
 }
@@ -166,7 +166,7 @@ impl WaitingProof {
     /// # Errors
     /// [`ErrorKind::NotVerified`] if it is wrong.
     pub fn verify(&self, checker: &ProofChecker<'_>) -> Result<bool> {
-        let verified = checker.verify_answer(&self.list, &())?;
+        let verified = checker.clone().any_age().verify_answer(&self.list, &())?;
         if !self.list.pictures.contains(&self.picture) {
             return Err(checker.invalid_answer("the state does not certify this picture"));
         }
@@ -329,7 +329,7 @@ pub fn pictures_with(
     transaction: &TxId,
     until: Option<Height>,
 ) -> Result<Vec<Height>> {
-    let Ok((list, _)) = get_pictures(checker) else {
+    let Ok((list, _)) = get_pictures(&checker.clone().any_age()) else {
         return Ok(Vec::new());
     };
     let earlier = list.pictures.earlier.iter().rev().map(|p| p.height);

@@ -142,11 +142,12 @@ pub fn get_programs(
 }
 
 /// Has the node run a method on its latest state, without changing anything. The result is the node's
-/// word. `arguments` are JSON, or empty.
+/// word, and `checker` verifies only that the node is current. `arguments` are JSON, or empty.
 ///
 /// # Errors
 /// [`PROGRAM_FAILED_CODE`] if the method fails.
 pub fn query_program(
+    checker: &ProofChecker<'_>,
     client: &Client,
     (program, method): (&str, &str),
     arguments: &str,
@@ -161,7 +162,8 @@ pub fn query_program(
     let path = paths::program_query(program, method);
     let mut path = format!("{path}?arguments={}", paths::encoded(arguments));
     path.extend(caller.map(|caller| format!("&caller={caller}")));
-    let answer: QueryResult = client.get(&path)?;
+    let min_height = checker.current_height()?.max(client.min_height());
+    let answer: QueryResult = client.clone().with_min_height(min_height).get(&path)?;
     match &answer.error {
         Some(error) => Err(program_failure(error, answer.fuel)),
         None => Ok(answer),

@@ -1,6 +1,6 @@
 //! Lists the records of a space at one height, and proves that none is missing.
 
-use crate::{Client, Error, ProofChecker, Result, paths, query};
+use crate::{Client, Error, ProofChecker, Result, paths, proof_checker::WantedState, query};
 use api_types::{Records, Space, SpaceRecord, StateProof};
 use ledger::{
     light::{RecordsPage, Verified},
@@ -126,8 +126,10 @@ fn get_page(
     parts.extend(after_text.as_deref());
     let path = paths::records(space) + &query(Some(height.0), &parts);
     let page: Records = client.get(&path)?;
-    let proven = checker.verify_proof(&page.state_proof, |state, proof| {
-        state.records(space, after, proof)
-    })?;
+    let proven = checker.verify_state(
+        WantedState::At(height),
+        &page.state_proof,
+        |state, proof| state.records(space, after, proof),
+    )?;
     Ok((page, proven.map(Verified::into_value)))
 }

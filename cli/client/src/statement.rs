@@ -94,7 +94,8 @@ pub fn get_statement(
         parameters.filter_map(|(name, text)| Some(format!("{name}={}", paths::encoded(text?))));
     let period = Vec::from_iter(given).join("&");
     let of_node = |checker: &ProofChecker<'_>, client: &Client| {
-        let mut found = of_node(checker, client, address, &period)?;
+        let present = until.map_or_else(|| checker.current_height(), |_| Ok(None))?;
+        let mut found = of_node(checker, client, address, &period, present)?;
         found.closed = match until.and_then(parse_time) {
             Some(time) => has_passed(checker, client, found.until, time.end)?,
             None => until.is_some(),
@@ -155,15 +156,26 @@ fn of_node(
     client: &Client,
     address: &Address,
     period: &str,
+    present: Option<Height>,
 ) -> Result<Statement> {
     let path = paths::account_movements(address);
     // No transaction is before this position, so the answer has only the heights.
-    let first: AccountMovements = client.get(&format!("{path}?{period}&before=0-0"))?;
+    let get_period = || client.get::<AccountMovements>(&format!("{path}?{period}&before=0-0"));
+    let (mut first, deadline) = (get_period()?, Instant::now() + CATCH_UP_TIMEOUT);
+    // The URL may also lead to a node that is behind.
+    while let Some(present) = present.filter(|present| first.until < *present) {
+        if Instant::now() >= deadline {
+            return Err(client.behind(first.until, present));
+        }
+        std::thread::sleep(INDEX_POLL);
+        first = get_period()?;
+    }
     let (since, until) = (first.since, first.until);
     let before = since.previous().unwrap_or_default();
     let closing = match kept(balance_at(checker, client, address, Some(until)))? {
         Some(closing) => closing,
-        None => balance_at(checker, client, address, None)?,
+        // Any later state will do, because the lines lead from there back to the period.
+        None => balance_at(&checker.clone().any_age(), client, address, None)?,
     };
     let opening = kept(balance_at(checker, client, address, Some(before)))?;
     if before > until || closing.height < until {

@@ -74,7 +74,7 @@ impl Command {
                 ),
                 _ => return None,
             },
-            Self::Program(ProgramCommand::List) => (
+            Self::Program(ProgramCommand::List(_)) => (
                 "programs",
                 &["name", "address", "owner", "code_hash", "code_bytes"],
             ),

@@ -223,7 +223,7 @@ fn await_commits(client: &Client, key: &SecretKey, left: u64) -> Result<api::Acc
 /// Fees would make the balances differ from those that the benchmark expects.
 fn refuse_fees(client: &Client, state: &api::StateProof) -> Result {
     let place = Prefix::of(&Fees::key(&()).place(), 256);
-    let found = get_entries(&ProofChecker::new(None, client), client, state, place)?;
+    let found = get_entries(&ProofChecker::for_hints(client), client, state, place)?;
     match Fees::of_record(&(), found.first().map(|(_, record)| record)) {
         Ok(fees) if fees.are_zero() => Ok(()),
         _ => Err(Failure::usage("this chain has fees").help("measure on a testnet without them")),

@@ -96,6 +96,6 @@ fn list_part(client: &Client, part: u16, bits: u16) -> Result<Vec<(Key, Account)
     place.0[1..3].copy_from_slice(&(part << (16 - bits)).to_be_bytes());
     let subtree = Prefix::of(&place, all.bit_count() + bits);
     let newest: api::ChainParameters = client.get(paths::PARAMETERS)?;
-    let checker = ProofChecker::new(None, client);
+    let checker = ProofChecker::for_hints(client);
     Ok(get_entries(&checker, client, &newest.state_proof, subtree)?)
 }

@@ -5,18 +5,21 @@ use crate::{
     files::with_rollback,
     names::token_file::read_token,
     nodes::{
-        KnownNode, REMOTE_TIMEOUT, context::Context, credentials, found::FoundNodes, local_nodes,
-        remotes, token_advice::with_token_help,
+        KnownNode, REMOTE_TIMEOUT, chain_of,
+        context::Context,
+        credentials,
+        found::FoundNodes,
+        local_nodes,
+        pinning::{fetch_genesis, may_pin},
+        remotes,
+        token_advice::with_token_help,
     },
     output::table::{or_dash, short, table},
     testnet::{Testnet, create::make_dir, lock::lock_testnet},
 };
 use clap::Subcommand;
 use client::{Client, api::StatusDocument, is_node_address, paths};
-use ledger::{
-    genesis::Genesis, hash::ChainId, keys::PublicKey, store::disk::write_atomic,
-    text::secrets::concealed,
-};
+use ledger::{hash::ChainId, keys::PublicKey, store::disk::write_atomic, text::secrets::concealed};
 use node::config::{ConfigError, NodeDir, Remote, check_remotes, write_remotes};
 use serde_json::{Value, json};
 use std::{
@@ -24,20 +27,18 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// A genesis with many accounts has megabytes.
-const GENESIS_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long nodes that have just started may take to hear of each other.
 const RECORD_WAIT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Subcommand)]
 pub enum RemoteCommand {
-    /// Add a remote node. If it is reachable, it must run the chain of this folder
+    /// Add a remote node, which must run the chain of this folder. A folder without a genesis.json pins that of the node
     Add {
         /// Name to use for the node in other commands
         name: String,
         /// URL of its HTTP API, or HOST:PORT. It may have a proxy's password, as in https://USER:PASSWORD@HOST
         url: String,
-        /// Require this chain, and save its genesis.json if the folder has none. Get the id from a source you trust
+        /// Require this chain. For a remote that exists, pin this chain in place of the old one, as after a restore
         #[arg(long, value_name = "ID")]
         chain_id: Option<ChainId>,
         /// Store the token in this file for the node; `-` reads standard input [default: TINTYPE_TOKEN]
@@ -108,7 +109,8 @@ fn add(context: &Context, client: &Client, chain_id: Option<ChainId>) -> Result 
     };
     check(std::slice::from_ref(&remote))?;
     let has_genesis = folder.genesis_file().exists();
-    let wants_genesis = chain_id.filter(|_| !has_genesis);
+    let replaces_chain = replaces_chain(&context.dir, &remote)?;
+    let needs_genesis = chain_id.is_some() && (!has_genesis || replaces_chain);
     let mut node_key = None;
     match ask(&context.dir, client) {
         Ok(answer) => {
@@ -118,29 +120,31 @@ fn add(context: &Context, client: &Client, chain_id: Option<ChainId>) -> Result 
             (remote.chain_id, remote.public_key) = (Some(status.chain_id), Some(status.public_key));
         }
         // Hosts are set up one after the other.
-        Err(failure) if failure.code == "unreachable" && wants_genesis.is_none() => {
+        Err(failure) if failure.code == "unreachable" && !needs_genesis => {
             let note = format!("warning: {failure}; its chain is checked when it answers");
             context.out.note(&crate::output::table::visible(&note));
         }
         Err(failure) => return Err(failure),
     }
-    let genesis = wants_genesis.map(|chain| fetch_genesis(client, chain));
-    let genesis = genesis.transpose()?;
+    let pins = needs_genesis || !has_genesis && may_pin(&context.dir);
+    let genesis = remote.chain_id.filter(|_| pins);
+    let genesis = genesis
+        .map(|chain| fetch_genesis(client, chain))
+        .transpose()?;
     make_dir(&context.dir)?;
     let _lock = lock_testnet(&folder)?;
-    let own = has_genesis.then(|| folder.genesis()).transpose()?;
-    let all = with_remote(
-        &context.dir,
-        own.map(|own| own.chain_id()),
-        &remote,
-        node_key,
-    )?;
+    let own = match folder.genesis_file().exists() {
+        _ if replaces_chain => chain_id,
+        true => Some(folder.genesis()?.chain_id()),
+        false => None,
+    };
+    let all = with_remote(&context.dir, own, &remote, node_key)?;
     let replaces_found = all.len() == 1 && FoundNodes::read(&context.dir).is_some();
     with_rollback(
         &[credentials::file(&context.dir), folder.genesis_file()],
         || {
             credentials::store(&context.dir, &remote.url, client.credentials())?;
-            if let Some(genesis) = &genesis {
+            if let Some((_, genesis)) = &genesis {
                 write_atomic(&folder.genesis_file(), genesis)?;
             }
             Ok(write_remotes(&context.dir, all)?)
@@ -153,13 +157,23 @@ fn add(context: &Context, client: &Client, chain_id: Option<ChainId>) -> Result 
             text += "\nfrom now on the remotes decide the exit code of `status`, instead of the validators";
         }
         if genesis.is_some() {
-            text += &format!("\nsaved {}", folder.genesis_file().display());
-        } else if !has_genesis {
-            text += "\nanswers cannot be verified without genesis.json: copy it here, or repeat this with --chain-id";
+            text += &format!("\npinned this chain in {}", folder.genesis_file().display());
         }
         text
     });
     Ok(())
+}
+
+/// Whether `--chain-id` moves a folder without nodes to another chain. A new name beside the old
+/// chain's remotes is more likely the wrong folder.
+fn replaces_chain(dir: &Path, new: &Remote) -> Result<bool> {
+    let folder = Testnet::at(dir);
+    if new.chain_id.is_none() || !may_pin(dir) || !folder.members()?.is_empty() {
+        return Ok(false);
+    }
+    let is_same = |old: &Remote| old.name == new.name && old.url == new.url;
+    Ok(remotes(dir)?.iter().any(is_same)
+        && chain_of(dir)?.is_some_and(|old| Some(old) != new.chain_id))
 }
 
 /// Asks with the token, or else with the key of the folder's node.
@@ -290,26 +304,7 @@ fn check_chain(name: &str, found: ChainId, expected: Option<ChainId>, whose: &st
     };
     let message = format!("{name} runs chain {found:.12}, but {whose} is for chain {expected:.12}");
     Err(Failure::new(Exit::Refused, "wrong_chain", message)
-        .help("check the URL; each chain needs a --dir of its own"))
-}
-
-/// The chain id is the hash of the genesis, so the node need not be trusted.
-fn fetch_genesis(client: &Client, chain: ChainId) -> Result<Vec<u8>> {
-    let (status, bytes) = client.download(paths::GENESIS, GENESIS_TIMEOUT)?;
-    if status != 200 {
-        return Err(client.error_from(paths::GENESIS, status, &bytes).into());
-    }
-    if Genesis::from_json(&bytes).is_ok_and(|genesis| genesis.chain_id() == chain) {
-        return Ok(bytes);
-    }
-    let message = format!(
-        "{} did not send the genesis of chain {chain}",
-        client.name()
-    );
-    Err(
-        Failure::new(Exit::Disagreement, "verification_failed", message)
-            .help("add another node first, or copy genesis.json into the folder"),
-    )
+        .help("check the URL; each chain needs a --dir of its own. If the chain of a remote was restored or replaced, add it again under its name with --chain-id, and the new id from its operator"))
 }
 
 fn list(context: &Context) -> Result {

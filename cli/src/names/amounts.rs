@@ -109,7 +109,7 @@ impl Names {
                 .or_else(|| context.client().ok())?
                 .within(DISPLAY_TIMEOUT);
             // Most chains have none, which needs no proof.
-            get_unit(&ProofChecker::new(None, &client), None).ok()??;
+            get_unit(&ProofChecker::for_hints(&client), None).ok()??;
             get_unit(&proof_checker(self.dir(), &client).ok()?, None).ok()?
         };
         self.unit.get_or_init(read).as_ref()

@@ -223,7 +223,7 @@ impl Selection {
             Ok(probe) => {
                 let text = other_chain_text(probe.chain, expected.unwrap_or(probe.chain));
                 Failure::failed("other_chain", format!("{} {text}", probe.client.name()))
-                    .help("correct its URL with `tintype remote`, or choose another --dir")
+                    .help("correct its URL with `tintype remote`, or choose another --dir; if its chain was restored or replaced, run `tintype remote add NAME URL --chain-id ID` with the new id from its operator")
             }
         };
         Err(none_answers(&probes.iter().map(why).collect::<Vec<_>>()))

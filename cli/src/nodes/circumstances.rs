@@ -1,7 +1,7 @@
 //! Adds the likely cause to any command's failure: its only node has diverged, or the testnet is
 //! elsewhere, has an injected fault or lacks validators. It changes no error code or exit code.
 
-use super::{context::Context, is_same_url, remedies::quoted_path, running_client};
+use super::{context::Context, is_same_url, names_chain, remedies::quoted_path, running_client};
 use crate::{
     failure::Failure,
     testnet::{
@@ -10,7 +10,6 @@ use crate::{
     },
 };
 use client::{api::TestnetFault, is_node_address};
-use node::config::remotes_file;
 use std::{
     path::{Path, PathBuf},
     time::Duration,
@@ -38,7 +37,7 @@ pub fn explain(context: &Context, failure: &mut Failure) {
         return;
     }
     if is_testnet(&context.dir) {
-        if matches!(&*failure.code, "timeout" | "not_ready") {
+        if matches!(&*failure.code, "timeout" | "not_ready" | "behind") {
             explain_stall(&testnet, failure);
         }
         failure.help = context.advice(&failure.help).into();
@@ -66,11 +65,6 @@ fn is_url_in(testnet: &Testnet, url: &str) -> bool {
     let members = testnet.members().unwrap_or_default();
     let mut clients = members.iter().filter_map(running_client);
     clients.any(|client| is_same_url(client.url(), url.trim_end_matches('/')))
-}
-
-/// The folder may exist without a chain, because `keys add` creates it.
-fn names_chain(dir: &Path) -> bool {
-    Testnet::at(dir).genesis_file().exists() || remotes_file(dir).exists()
 }
 
 fn explain_wrong_folder(failure: &mut Failure) {

@@ -4,7 +4,7 @@
 pub use crate::nodes::{best_client, running_client};
 use crate::{
     failure::{Failure, Result},
-    nodes::{KnownNode, Selection, local_nodes, remedies::quoted_path},
+    nodes::{KnownNode, Selection, local_nodes, names_chain, remedies::quoted_path},
     output::Output,
     testnet::{DEFAULT_DIR, Member, Testnet},
 };
@@ -91,17 +91,23 @@ impl Context {
 
     /// See [`Selection::best`].
     pub fn client(&self) -> Result<Client> {
-        self.selection()?.best()
+        Ok(self.remembering(self.selection()?.best()?))
+    }
+
+    /// Lets the folder remember the newest block that is verified through this client.
+    pub fn remembering(&self, client: Client) -> Client {
+        if !names_chain(&self.dir) {
+            return client;
+        }
+        client.remembering_in(Testnet::at(&self.dir).newest_block_file())
     }
 
     /// Like [`Self::client`], for a command that decides by the state what to send. It compares the
     /// heights of all nodes first, as a read does.
     pub fn current_client(&self) -> Result<Client> {
         let selection = self.selection()?;
-        selection
-            .readers()?
-            .next()
-            .ok_or_else(|| selection.none_running())
+        let newest = selection.readers()?.next();
+        Ok(self.remembering(newest.ok_or_else(|| selection.none_running())?))
     }
 
     /// See [`Selection::usable`].

@@ -3,7 +3,7 @@
 //!
 //! `--dir` can be a testnet, the folder of one node, or a folder that has only `remotes.json`.
 //! [`Selection`] resolves names in it, `choice` picks among the nodes, `readers` orders them for a
-//! read, and [`status`] and [`roots`] report their [`agreement`].
+//! read, [`reading`] verifies it, and [`status`] and [`roots`] report their [`agreement`].
 //!
 //! # Trust
 //! Only the client of a node whose folder is here has that node's API token, and it sends to the
@@ -21,8 +21,10 @@ pub mod folder;
 pub mod found;
 pub mod others;
 pub(crate) mod peers;
+pub mod pinning;
 pub mod proofs;
 mod readers;
+pub mod reading;
 pub mod remedies;
 pub mod roots;
 pub mod saved_proof;
@@ -348,6 +350,11 @@ pub fn chain_of(dir: &Path) -> Result<Option<ChainId>> {
         return Ok(Some(folder.genesis()?.chain_id()));
     }
     Ok(remotes(dir)?.iter().find_map(|remote| remote.chain_id))
+}
+
+/// The folder may exist without a chain, because `keys add` creates it.
+fn names_chain(dir: &Path) -> bool {
+    Testnet::at(dir).genesis_file().exists() || remotes_file(dir).exists()
 }
 
 /// A client for the node's API, if the node is running.

@@ -65,7 +65,7 @@ pub fn other_nodes(client: &Client, context: &Context) -> Result<Vec<Client>> {
     };
     let running = nodes.iter().flat_map(KnownNode::client);
     Ok(running
-        .map(|other| other.with_deadline(client.deadline()))
+        .map(|other| context.remembering(other.with_deadline(client.deadline())))
         .collect())
 }
 

@@ -54,9 +54,13 @@ const STAGING: &str = ".new";
 pub const ORIGINALS: &str = "protocol-2";
 /// The folder in which commands take turns to send.
 const SENDING: &str = "sending";
+const CLIENT_SETTINGS_FILE: &str = "client.toml";
+const NEWEST_BLOCK_FILE: &str = "newest-block.json";
 const OWN_FOLDERS: [&str; 5] = ["keys", SENDING, STAGING, ORIGINALS, saved::SAVED];
 /// A file that ends in `.new` is left by a crash while it is written.
-const OWN_FILES: [&str; 13] = [
+const OWN_FILES: [&str; 15] = [
+    CLIENT_SETTINGS_FILE,
+    NEWEST_BLOCK_FILE,
     REMOVED_FILE,
     "removed.json.new",
     ACCOUNTS_FILE,
@@ -128,6 +132,16 @@ impl Testnet {
     /// Where commands agree on nonces, see [`client::Sender::in_turns`].
     pub fn sending_dir(&self) -> PathBuf {
         self.dir.join(SENDING)
+    }
+
+    /// How commands read in this folder.
+    pub fn client_settings_file(&self) -> PathBuf {
+        self.dir.join(CLIENT_SETTINGS_FILE)
+    }
+
+    /// The newest block that a command has verified, see [`client::Client::remembering_in`].
+    pub fn newest_block_file(&self) -> PathBuf {
+        self.dir.join(NEWEST_BLOCK_FILE)
     }
 
     /// The lock file of the launcher, see [`lock`].
@@ -234,7 +248,7 @@ impl Testnet {
         Ok(foreign.map(|(name, _)| name).collect())
     }
 
-    /// Deletes the genesis and then the nodes, but nothing else. The launcher's lock stays, since it is held. The client keys stay, since
+    /// Deletes the genesis and then the nodes, but nothing else. The launcher's lock stays, since it is held. The client keys and settings stay, since
     /// they may be used on other chains, too.
     ///
     /// # Errors
@@ -247,7 +261,12 @@ impl Testnet {
             if !is_testnet_entry(&path)
                 || matches!(
                     name.as_str(),
-                    "launcher.lock" | "keys" | STAGING | ORIGINALS | saved::SAVED
+                    "launcher.lock"
+                        | "keys"
+                        | CLIENT_SETTINGS_FILE
+                        | STAGING
+                        | ORIGINALS
+                        | saved::SAVED
                 )
             {
                 continue;

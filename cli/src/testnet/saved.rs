@@ -223,7 +223,9 @@ pub fn replace(testnet: &Testnet, members: &[Member]) -> Result {
     members
         .iter()
         .try_for_each(|member| member.dir.check_volumes())?;
+    remove(&testnet.newest_block_file())?;
     for member in members {
+        remove(&Testnet::at(member.dir.path()).newest_block_file())?;
         let copy = NodeDir::new(copies.join(&member.name));
         let is_newer = !copy.path().exists();
         for (from, to) in data(&copy).iter().zip(data(&member.dir)) {

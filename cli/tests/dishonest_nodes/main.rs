@@ -30,6 +30,8 @@ impl World {
         let chain = Arc::new(Chain::new());
         let dir = tempfile::tempdir().unwrap();
         std::fs::write(dir.path().join("genesis.json"), chain.genesis.to_json()).unwrap();
+        // The blocks are from 1970.
+        std::fs::write(dir.path().join("client.toml"), "max_age = '200y'").unwrap();
         Self { chain, dir }
     }
 

@@ -192,7 +192,8 @@ impl Request {
                 with_verified(&block, checker.verify_block(&block, &name)?)
             }
             "total" => {
-                let found = client::query_program(node, (&self.program, "total"), "", None)?;
+                let found =
+                    client::query_program(checker, node, (&self.program, "total"), "", None)?;
                 let mut document = json!(found);
                 document["result"] = number(found.result_as()).into();
                 document

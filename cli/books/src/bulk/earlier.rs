@@ -58,7 +58,7 @@ impl Bulk<'_> {
 
     fn history(&self, subject: &Key, before: Option<&str>) -> Result<Vec<TransactionDetail>> {
         let found = self.payer.ask(&|node| {
-            let (checker, others) = (ProofChecker::new(None, node), self.payer.nodes.clone());
+            let (checker, others) = (ProofChecker::for_hints(node), self.payer.nodes.clone());
             get_joined_history((&checker, node), others, subject, before, PAGE_TRANSACTIONS)
         });
         Ok(found?.page.transactions)

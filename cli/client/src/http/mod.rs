@@ -5,6 +5,7 @@ mod connector;
 mod credentials;
 mod failures;
 mod head;
+mod newest_block;
 mod own_writes;
 mod paced;
 mod proxy_variables;
@@ -16,6 +17,7 @@ mod watched_stream;
 pub use ca_file::{BAD_CERTIFICATE_CODE, CaFile};
 pub use credentials::Credentials;
 pub(crate) use head::CURRENT_AGE_MAX;
+pub use newest_block::DEFAULT_MAX_AGE;
 pub use own_writes::CATCH_UP_TIMEOUT;
 pub use seen_block::{SeenBlock, WENT_BACK_CODE};
 
@@ -79,7 +81,8 @@ pub(crate) enum PostFailure {
     Unclear(Error),
 }
 
-/// A client for one node.
+/// A client for one node. Its methods are plain HTTP requests: read the ledger through a
+/// [`ProofChecker`](crate::ProofChecker), which verifies that an answer is true and current.
 ///
 /// It reads its own writes: once a [`Sender`](crate::Sender) has had a transaction committed
 /// through this client or a clone, reads without an explicit height never answer from an older
@@ -104,6 +107,9 @@ pub struct Client {
     min_height: Option<Height>,
     /// The highest block with a transaction that was sent through this client or a clone.
     written: Arc<Mutex<Option<SeenBlock>>>,
+    /// The newest block that was verified through this client or a clone.
+    newest: Arc<Mutex<Option<SeenBlock>>>,
+    pub(crate) currency: Box<newest_block::Currency>,
     last_probe: Arc<Mutex<Option<head::LastProbe>>>,
 }
 
@@ -129,6 +135,8 @@ impl Client {
             deadline: None,
             min_height: None,
             written: Arc::default(),
+            newest: Arc::default(),
+            currency: Box::default(),
             last_probe: Arc::default(),
         }
     }
@@ -218,6 +226,8 @@ impl Client {
         &self.url
     }
 
+    /// Returns the node's word, whatever a field `verified` in it says.
+    ///
     /// # Errors
     /// [`ErrorKind::Unreachable`], or the error that the node returned.
     pub fn get<T: DeserializeOwned>(&self, path: &str) -> Result<T> {
@@ -487,7 +497,7 @@ impl Client {
         failures::unanswered(&self.label(), agent.config().proxy(), error)
     }
 
-    fn label(&self) -> String {
+    pub(crate) fn label(&self) -> String {
         if base_url(&self.name) == self.url {
             self.url.clone()
         } else {

@@ -106,8 +106,9 @@ impl Client {
             .with_details(&json!({"node_height": height, "min_height": min_height}))
     }
 
-    /// Notes the block of a transaction that was sent through this client.
+    /// Notes the verified block of a transaction that was sent through this client.
     pub(crate) fn remember(&self, block: SeenBlock) {
+        self.note_verified(block);
         let mut written = self.written();
         if written.is_none_or(|old| old.height < block.height || old.conflict(&block).is_some()) {
             *written = Some(block);

@@ -11,7 +11,7 @@ use ledger::{
     hash::{BlockHash, ChainId},
     units::{Height, TimestampMs},
 };
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 /// The code of the error that says that a chain went back.
@@ -19,7 +19,7 @@ pub const WENT_BACK_CODE: &str = "chain_went_back";
 
 /// A block that a client has seen, and that the chain must still contain. At height 0, hash and
 /// time mean nothing.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct SeenBlock {
     pub chain: ChainId,
@@ -124,8 +124,17 @@ impl SeenBlock {
         }
     }
 
+    /// Whether this block is the better evidence of the present, also if the chain was set back or
+    /// replaced in between.
+    pub(crate) fn supersedes(&self, old: &Self) -> bool {
+        if self.chain != old.chain {
+            return self.time > old.time;
+        }
+        self.height > old.height || old.conflict(self).is_some() && self.time > old.time
+    }
+
     /// Why both blocks cannot be in one chain, if `other` is not the higher one.
-    pub(super) fn conflict(&self, other: &Self) -> Option<&'static str> {
+    pub(crate) fn conflict(&self, other: &Self) -> Option<&'static str> {
         let has_hashes = ![self.hash, other.hash].contains(&BlockHash::default());
         if other.chain != self.chain {
             Some("of another chain")

@@ -3,12 +3,16 @@
 //!
 //! Trust starts from the testnet's own genesis file, however old it is. (Only `verify chain` limits its age.) An answer that contradicts
 //! its proof is an error. So is an answer without a sufficient proof, unless [`ProofChecker::allow_unverified`] accepts it: otherwise a
-//! dishonest node would only have to leave the proof out. Without a genesis nothing can be verified, and every answer is marked as unverified.
+//! dishonest node would only have to leave the proof out. Without a root of trust, no proof is sufficient. A read of the present must
+//! also be current, see `currency`.
 
+mod currency;
 mod headers;
 
+pub(crate) use currency::{WantedState, is_old_state};
+
 use crate::{
-    Client, Error, ErrorKind, Lookup, Result,
+    Client, Error, ErrorKind, Lookup, Result, SeenBlock,
     answer::{self, Answer},
     paths,
     trust_path::TrustPath,
@@ -26,8 +30,12 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 use std::fmt;
 
-/// Verifies answers of one node against the genesis of one testnet.
-#[derive(Debug)]
+/// Verifies answers of one node against the genesis of one chain.
+///
+/// A read without a height fails with `behind` if its block is older than
+/// [the client's limit](Client::with_max_age), or than a block that the client has verified before.
+/// It waits up to [`CATCH_UP_TIMEOUT`](crate::CATCH_UP_TIMEOUT) for a newer one.
+#[derive(Clone, Debug)]
 pub struct ProofChecker<'a> {
     genesis: Option<Genesis>,
     /// A block that the user trusts instead of the genesis. Offline, it verifies only answers of its height.
@@ -38,6 +46,7 @@ pub struct ProofChecker<'a> {
     height: Option<u64>,
     /// Whether to accept answers that cannot be verified.
     allow_unverified: bool,
+    accepts_any_age: bool,
     /// Takes the place of a node's headers.
     trust_path: Option<TrustPath>,
     /// Whether the error for an absent entry contains its proof.
@@ -59,7 +68,8 @@ fn unproven<T>(why: impl Into<String>) -> Checked<T> {
 }
 
 impl<'a> ProofChecker<'a> {
-    /// Verifies the answers of `client`. Without a genesis nothing can be verified.
+    /// Verifies the answers of `client`. Without a genesis or a trusted block, reads fail with
+    /// `unverified`, unless [`Self::allow_unverified`] accepts that.
     pub const fn new(genesis: Option<Genesis>, client: &'a Client) -> Self {
         Self {
             genesis,
@@ -67,9 +77,16 @@ impl<'a> ProofChecker<'a> {
             client: Some(client),
             height: None,
             allow_unverified: false,
+            accepts_any_age: false,
             trust_path: None,
             keeps_absence_proofs: false,
         }
+    }
+
+    /// Takes the node's word, of any age. This is for hints that cannot make a result wrong, such as
+    /// the prices before a transaction is signed.
+    pub fn for_hints(client: &'a Client) -> Self {
+        Self::new(None, client).allow_unverified(true).any_age()
     }
 
     /// Verifies saved answers against this genesis.
@@ -80,6 +97,7 @@ impl<'a> ProofChecker<'a> {
             client: None,
             height: None,
             allow_unverified: false,
+            accepts_any_age: false,
             trust_path: None,
             keeps_absence_proofs: false,
         }
@@ -93,6 +111,7 @@ impl<'a> ProofChecker<'a> {
             client: None,
             height: None,
             allow_unverified: false,
+            accepts_any_age: false,
             trust_path: None,
             keeps_absence_proofs: false,
         }
@@ -143,6 +162,7 @@ impl<'a> ProofChecker<'a> {
             client: Some(client),
             height: self.height,
             allow_unverified: self.allow_unverified,
+            accepts_any_age: self.accepts_any_age,
             trust_path: None,
             keeps_absence_proofs: self.keeps_absence_proofs,
         }
@@ -161,20 +181,23 @@ impl<'a> ProofChecker<'a> {
     ///
     /// # Errors
     /// `not_found` if there is no such entry. [`ErrorKind::NotVerified`] if verification failed.
+    /// `behind` if the path has no height, and the state is not current.
     pub fn get_verified<A: Answer + DeserializeOwned>(
         &self,
         path: &str,
         name: &<A::Entry as Entry>::Name,
     ) -> Result<(A, bool)> {
-        match self.client()?.lookup(path)? {
+        let mut parts = path.split(['?', '&']).skip(1);
+        let height = parts.find_map(|part| part.strip_prefix("height=")?.parse().ok());
+        self.read_state(height, |wanted| match self.client()?.lookup(path)? {
             Lookup::Found(answer) => {
-                let verified = self.verify_answer(&answer, name)?;
+                let verified = self.check_answer(wanted, &answer, name)?;
                 Ok((answer, verified))
             }
             Lookup::NotFound(error, absence) => {
-                Err(self.verify_absence::<A::Entry>(*error, absence.as_deref(), name)?)
+                Err(self.verify_absence::<A::Entry>(wanted, *error, absence.as_deref(), name)?)
             }
-        }
+        })
     }
 
     /// Verifies an answer about the entry `name` of the state. Returns false if it cannot be verified, and that is accepted.
@@ -186,7 +209,16 @@ impl<'a> ProofChecker<'a> {
         answer: &A,
         name: &<A::Entry as Entry>::Name,
     ) -> Result<bool> {
-        let proven = self.verify_proof(answer.state_proof(), |state, proof| {
+        self.check_answer(self.wanted_state(None), answer, name)
+    }
+
+    fn check_answer<A: Answer>(
+        &self,
+        wanted: WantedState,
+        answer: &A,
+        name: &<A::Entry as Entry>::Name,
+    ) -> Result<bool> {
+        let proven = self.verify_state(wanted, answer.state_proof(), |state, proof| {
             state.entry::<A::Entry>(name, proof)
         })?;
         let Some(proven) = proven else {
@@ -208,7 +240,18 @@ impl<'a> ProofChecker<'a> {
         state_proof: &StateProof,
         name: &E::Name,
     ) -> Result<bool> {
-        match self.verify_proof(state_proof, |state, proof| state.entry::<E>(name, proof))? {
+        self.check_absent::<E>(self.wanted_state(None), state_proof, name)
+    }
+
+    fn check_absent<E: Entry>(
+        &self,
+        wanted: WantedState,
+        state_proof: &StateProof,
+        name: &E::Name,
+    ) -> Result<bool> {
+        match self.verify_state(wanted, state_proof, |state, proof| {
+            state.entry::<E>(name, proof)
+        })? {
             Some(proven) if proven.value().is_some() => Err(self
                 .invalid_answer("it reports that there is no such entry, but the proof shows one")),
             proven => Ok(proven.is_some()),
@@ -218,12 +261,13 @@ impl<'a> ProofChecker<'a> {
     /// Verifies that there is no such entry. Returns `error` with that finding added.
     fn verify_absence<E: Entry>(
         &self,
+        wanted: WantedState,
         error: Error,
         state_proof: Option<&StateProof>,
         name: &E::Name,
     ) -> Result<Error> {
         let verified = if let Some(state_proof) = state_proof {
-            self.verify_absent::<E>(state_proof, name)?
+            self.check_absent::<E>(wanted, state_proof, name)?
         } else {
             self.report_unproven(&format!("it has no proof that {}", error.message))?;
             false
@@ -244,15 +288,23 @@ impl<'a> ProofChecker<'a> {
     ///
     /// # Errors
     /// [`ErrorKind::NotVerified`] if the proof or the certificate is invalid or missing.
+    /// `behind` if the state is too old, and [no height](Self::at_height) was set.
     pub fn verify_proof<T, E: fmt::Display>(
         &self,
         state_proof: &StateProof,
         verify: impl FnOnce(&VerifiedState, &[u8]) -> std::result::Result<Verified<T>, E>,
     ) -> Result<Option<Verified<T>>> {
-        if self
-            .height
-            .is_some_and(|height| height != state_proof.height.0)
-        {
+        self.verify_state(self.wanted_state(None), state_proof, verify)
+    }
+
+    /// Like [`Self::verify_proof`], within [`Self::read_state`].
+    pub(crate) fn verify_state<T, E: fmt::Display>(
+        &self,
+        wanted: WantedState,
+        state_proof: &StateProof,
+        verify: impl FnOnce(&VerifiedState, &[u8]) -> std::result::Result<Verified<T>, E>,
+    ) -> Result<Option<Verified<T>>> {
+        if matches!(wanted, WantedState::At(height) if height != state_proof.height) {
             return Err(self.invalid_answer("it is for another height than requested"));
         }
         let proven = || {
@@ -263,7 +315,14 @@ impl<'a> ProofChecker<'a> {
             let proof = hex::decode(text).map_err(|e| self.invalid(&e))?;
             verify(&state, &proof).map_err(|e| self.invalid(&e))
         };
-        self.accept(proven())
+        let proven = self.accept(proven())?;
+        if let (Some(_), Some(client), Some(header)) = (&proven, self.client, &state_proof.header)
+            && state_proof.certificate.is_some()
+        {
+            client.note_verified(header.into());
+        }
+        self.check_currency(wanted, state_proof)?;
+        Ok(proven)
     }
 
     /// The certified state root at `height`. `None` if the node does not return a valid header for it.
@@ -313,7 +372,12 @@ impl<'a> ProofChecker<'a> {
     /// # Errors
     /// [`ErrorKind::NotVerified`] if it does not, or if that cannot be verified.
     pub fn verify_certified(&self, certified: CertifiedHeader) -> Result<bool> {
-        Ok(self.accept(self.verify_header(certified))?.is_some())
+        let block = SeenBlock::from(&certified.header);
+        let verified = self.accept(self.verify_header(certified))?.is_some();
+        if let Some(client) = self.client.filter(|_| verified) {
+            client.note_verified(block);
+        }
+        Ok(verified)
     }
 
     /// The time of the block that was requested for this height, in milliseconds.
@@ -334,7 +398,7 @@ impl<'a> ProofChecker<'a> {
         match result {
             Ok(value) => Ok(Some(value)),
             Err(CheckError::Invalid(error)) => Err(error),
-            Err(CheckError::Unproven(_)) if self.allow_unverified || !self.has_trust() => Ok(None),
+            Err(CheckError::Unproven(_)) if self.allow_unverified => Ok(None),
             Err(CheckError::Unproven(why)) => Err(self.unverified_answer(&why)),
         }
     }
@@ -425,6 +489,9 @@ impl<'a> ProofChecker<'a> {
     fn unverified_answer(&self, why: &str) -> Error {
         let message = format!("cannot verify {}: {why}", self.answer());
         let help = match self.client {
+            Some(_) if !self.has_trust() => {
+                "give the checker the chain's genesis.json from a source that you trust, or choose `allow_unverified`"
+            }
             Some(_) => "ask another node, or accept answers without a proof",
             None => {
                 "request the answer with `?proof=true`; a trusted block must be that of its height"

@@ -69,7 +69,7 @@ fn answer(address: Address, balance: u64, state_proof: &StateProof) -> api_types
 #[test]
 fn only_answers_that_match_their_proof_are_accepted() {
     let client = Client::new("node0", "http://127.0.0.1:1");
-    let checker = ProofChecker::new(Some(genesis()), &client);
+    let checker = ProofChecker::new(Some(genesis()), &client).any_age();
     let nobody = Address([8; 32]);
     let checked = |state_proof: &StateProof, address: &Address, claimed: Option<u64>| {
         let found = match claimed {
@@ -78,8 +78,12 @@ fn only_answers_that_match_their_proof_are_accepted() {
             }
             None => {
                 let not_found = Error::new(ErrorKind::Refused, "not_found", "no such account");
-                let found =
-                    checker.verify_absence::<Account>(not_found, Some(state_proof), address);
+                let found = checker.verify_absence::<Account>(
+                    WantedState::AnyAge,
+                    not_found,
+                    Some(state_proof),
+                    address,
+                );
                 found.map(|error| error.details["verified"] == true)
             }
         };
@@ -107,7 +111,7 @@ fn only_answers_that_match_their_proof_are_accepted() {
     without_proof.proof = None;
     for altered in [&uncertified, &without_proof] {
         assert_eq!(checked(altered, &ALICE, Some(5)), unproven);
-        let lenient = ProofChecker::new(Some(genesis()), &client);
+        let lenient = checker.clone();
         let shown = lenient
             .allow_unverified(true)
             .verify_answer(&answer(ALICE, 5, altered), &ALICE);
@@ -119,5 +123,10 @@ fn only_answers_that_match_their_proof_are_accepted() {
     assert_eq!(other_height.unwrap_err().code, "verification_failed");
     let without_genesis = ProofChecker::new(None, &client);
     let unknown = without_genesis.verify_answer(&answer(ALICE, 5, &state_proof(ALICE)), &ALICE);
-    assert_eq!(unknown, Ok(false));
+    assert_eq!(unknown.unwrap_err().code, "unverified");
+    let hint = ProofChecker::for_hints(&client);
+    assert_eq!(
+        hint.verify_answer(&answer(ALICE, 5, &state_proof(ALICE)), &ALICE),
+        Ok(false)
+    );
 }

@@ -465,7 +465,7 @@ fn sign_with_nonce(
 /// A device cannot salt its signature, so the transaction itself must differ from an equal one.
 /// Before protocol 11 only its last valid height can, which makes a collision rare.
 fn vary_for_device(node: &Client, transaction: &mut Transaction, valid_for: Option<u64>) -> Result {
-    let rules = get_prices(&ProofChecker::new(None, node), node)?.rules;
+    let rules = get_prices(&ProofChecker::for_hints(node), node)?.rules;
     let mut salt = [0; 16];
     ledger::random::fill(&mut salt);
     let blocks = ledger::random::number() % DEVICE_HEIGHTS;

@@ -138,7 +138,7 @@ pub(super) fn first_result(
 }
 
 fn look_up(nodes: &SenderNodes<'_>, account: &Address, text: &str) -> Result<Option<Reference>> {
-    let ask = || match get_reference(&ProofChecker::new(None, &nodes.node()), account, text, None) {
+    let ask = || match get_reference(&ProofChecker::for_hints(&nodes.node()), account, text, None) {
         Err(error) if is_absence(&error) => Ok(None),
         Ok((found, _))
             if found

@@ -141,7 +141,7 @@ fn a_history_cannot_repeat_a_transaction() {
         let page =
             json!({"transactions": transactions, "next": next, "from_height": 1, "to_height": 9});
         let client = node(move |_, _| ok(&page));
-        let checker = crate::ProofChecker::new(None, &client);
+        let checker = crate::ProofChecker::for_hints(&client);
         let space = ledger::state::entries::Key::Space("a".into());
         let path = "/v1/spaces/a/transactions?before=5%2D0";
         let error = crate::get_history(&checker, &client, &space, path).unwrap_err();

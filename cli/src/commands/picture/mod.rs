@@ -11,7 +11,11 @@ use crate::{
     failure::Result,
     files::write_output,
     names::{Names, short_address},
-    nodes::{context::Context, proofs::trusting_checker, saved_proof::add_trust_path},
+    nodes::{
+        context::Context,
+        reading::{ReadArgs, Reading},
+        saved_proof::add_trust_path,
+    },
 };
 use clap::{Args, Subcommand};
 use client::{
@@ -34,6 +38,8 @@ pub struct TrustedBlockArgs {
     /// Verify answers from this block, not from the genesis
     #[arg(long, value_name = "HEIGHT:HASH")]
     pub trust: Option<Checkpoint>,
+    #[command(flatten)]
+    pub reading: ReadArgs,
 }
 
 #[derive(Debug, Subcommand)]
@@ -94,12 +100,7 @@ pub enum PictureCommand {
 
 pub fn run(context: &Context, command: &PictureCommand) -> Result {
     let read = |trust: &TrustedBlockArgs, show: &dyn Fn(&Client, &ProofChecker<'_>) -> Result| {
-        context.read(|client| {
-            show(
-                client,
-                &trusting_checker(&context.dir, client, trust.trust)?,
-            )
-        })
+        Reading::new(context, trust.reading, trust.trust)?.run(None, show)
     };
     match command {
         PictureCommand::List(trust) => read(trust, &|client, checker| {

@@ -7,7 +7,10 @@ mod read;
 use crate::{
     failure::{Failure, Result},
     names::amounts::TypedAmount,
-    nodes::context::Context,
+    nodes::{
+        context::Context,
+        reading::{ReadArgs, Reading},
+    },
     sending::{
         args::SendArgs,
         module_file::read_code,
@@ -86,13 +89,17 @@ pub enum ProgramCommand {
         /// Answer only from this height or a later one, such as that of your last transaction
         #[arg(long, value_name = "H")]
         min_height: Option<u64>,
+        #[command(flatten)]
+        reading: ReadArgs,
     },
     /// List all programs with their owners and the hashes of their code
-    List,
+    List(ReadArgs),
     /// Show a program's owner, address, balance, methods and the hash of its code
     Show {
         /// Name of the program
         name: String,
+        #[command(flatten)]
+        reading: ReadArgs,
     },
     /// Give a program, and the right to replace its code, to another account
     Owner {
@@ -154,21 +161,27 @@ pub fn run(context: &Context, command: &ProgramCommand) -> Result {
             arguments,
             from,
             min_height,
+            reading,
         } => {
             check(name, call(method, arguments.as_deref(), Amount(0))?)?;
             let arguments = arguments.as_deref().unwrap_or_default();
             read::query(
-                context,
+                (context, &Reading::new(context, *reading, None)?),
                 (name, method),
                 arguments,
                 from.as_deref(),
                 *min_height,
             )
         }
-        ProgramCommand::List => context.read(|client| read::list(context, client)),
-        ProgramCommand::Show { name } => {
+        ProgramCommand::List(reading) => Reading::new(context, *reading, None)?
+            .run(None, &|client, checker| {
+                read::list(context, client, checker)
+            }),
+        ProgramCommand::Show { name, reading } => {
             check(name, Action::Renounce)?;
-            context.read(|client| read::show(context, client, name))
+            Reading::new(context, *reading, None)?.run(None, &|client, checker| {
+                read::show(context, client, checker, name)
+            })
         }
         ProgramCommand::Owner {
             name,

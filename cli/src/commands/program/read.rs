@@ -3,10 +3,7 @@
 use crate::{
     failure::Result,
     names::Names,
-    nodes::{
-        context::Context,
-        proofs::{proof_checker, verification_text},
-    },
+    nodes::{context::Context, proofs::verification_text, reading::Reading},
     output::table::{fields, grouped, table},
     text::transaction::event_pairs,
 };
@@ -18,7 +15,7 @@ use ledger::{
 use serde_json::json;
 
 pub(super) fn query(
-    context: &Context,
+    (context, reading): (&Context, &Reading<'_>),
     method: (&str, &str),
     arguments: &str,
     caller: Option<&str>,
@@ -26,8 +23,8 @@ pub(super) fn query(
 ) -> Result {
     let caller = caller.map(|name| Names::of_chain(context).address(name));
     let caller = caller.transpose()?;
-    context.read_from(min_height.map(Height), &mut |client| {
-        let answer = query_program(client, method, arguments, caller)?;
+    reading.run(min_height.map(Height), &|client, checker| {
+        let answer = query_program(checker, client, method, arguments, caller)?;
         print_result(context, client, &answer);
         Ok(())
     })
@@ -56,9 +53,8 @@ fn print_result(context: &Context, client: &Client, answer: &api::QueryResult) {
     });
 }
 
-pub(super) fn list(context: &Context, client: &Client) -> Result {
-    let checker = proof_checker(&context.dir, client)?;
-    let (programs, height, verified) = get_programs(&checker, client)?;
+pub(super) fn list(context: &Context, client: &Client, checker: &ProofChecker<'_>) -> Result {
+    let (programs, height, verified) = get_programs(checker, client)?;
     let item = |(name, program): &(String, Program)| {
         json!({
             "name": name, "address": address_of(name), "owner": program.owner,
@@ -83,22 +79,25 @@ pub(super) fn list(context: &Context, client: &Client) -> Result {
             true => "no programs\n".to_owned(),
             false => table(&["NAME", "OWNER", "BYTES", "SHA-256"], &rows),
         };
-        let verdict = verification_text(&checker, verified);
+        let verdict = verification_text(checker, verified);
         format!("height {height}, verified: {verdict}\n{list}")
     });
     Ok(())
 }
 
-pub(super) fn show(context: &Context, client: &Client, name: &str) -> Result {
-    let checker = proof_checker(&context.dir, client)?;
-    let (program, height, is_proven) = get_program_at(&checker, name, None)?;
-    let checker = checker.at_height(height);
+pub(super) fn show(
+    context: &Context,
+    client: &Client,
+    checker: &ProofChecker<'_>,
+    name: &str,
+) -> Result {
+    let (program, height, is_proven) = get_program_at(checker, name, None)?;
     let at_height = paths::query(Some(height.0), &["proof=true"]);
     let address = address_of(name);
     let path = paths::account(&address) + &at_height;
     let (account, has_proof) = checker.get_verified::<api::Account>(&path, &address)?;
     let (balance, verified) = (account.account.balance, is_proven && has_proof);
-    let compiled = get_code(&checker, name, &program, &at_height)?;
+    let compiled = get_code(checker, name, &program, &at_height)?;
     let methods = compiled.methods();
     let document = json!({
         "name": name, "address": address, "owner": program.owner, "balance": balance,
@@ -125,7 +124,7 @@ pub(super) fn show(context: &Context, client: &Client, name: &str) -> Result {
             ),
             ("SHA-256", program.code_hash.to_string()),
             ("height", grouped(height.0)),
-            ("verified", verification_text(&checker, verified)),
+            ("verified", verification_text(checker, verified)),
         ])
     });
     Ok(())

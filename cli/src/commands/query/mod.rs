@@ -22,7 +22,8 @@ use crate::{
     names::Names,
     nodes::{
         context::Context,
-        proofs::{trusting_checker, verification_text},
+        proofs::verification_text,
+        reading::{ReadArgs, Reading},
         saved_proof::{AbsentEntry, add_trust_path},
     },
     output::table::{fields, grouped, or_dash, table},
@@ -40,6 +41,7 @@ struct Query<'a> {
     args: &'a QueryArgs,
     client: &'a Client,
     checker: &'a ProofChecker<'a>,
+    reading: &'a Reading<'a>,
     names: Names,
 }
 
@@ -51,9 +53,8 @@ pub struct QueryArgs {
     /// Answer only from this height or a later one, such as that of your last transaction
     #[arg(long, global = true, value_name = "H")]
     pub min_height: Option<u64>,
-    /// Also show answers that cannot be verified; their field `verified` is false
-    #[arg(long, global = true)]
-    pub unverified: bool,
+    #[command(flatten)]
+    pub reading: ReadArgs,
     /// Include the proof in the JSON output, to check it later with `tintype verify answer`
     #[arg(long, global = true)]
     pub proof: bool,
@@ -67,30 +68,44 @@ pub struct QueryArgs {
 impl QueryArgs {
     /// Runs `show` with the first node that has the data, and with the checker for its answers.
     fn read(&self, context: &Context, show: &dyn Fn(&Query<'_>) -> Result) -> Result {
-        context.read_from(self.min_height.map(Height), &mut |client| {
+        let reading = Reading::new(context, self.reading, self.trust)?;
+        reading.run(self.min_height.map(Height), &|client, checker| {
+            let mut checker = checker.clone().keep_absence_proofs(self.proof);
+            if let Some(height) = self.height {
+                checker = checker.at_height(Height(height));
+            }
             show(&Query {
                 context,
                 args: self,
                 client,
-                checker: &self.checker(context, client)?,
+                checker: &checker,
+                reading: &reading,
                 names: Names::of_chain(context).asking(client),
             })
         })
-    }
-
-    fn checker<'a>(&self, context: &Context, client: &'a Client) -> Result<ProofChecker<'a>> {
-        let checker = trusting_checker(&context.dir, client, self.trust)?;
-        let checker = checker
-            .allow_unverified(self.unverified)
-            .keep_absence_proofs(self.proof);
-        let height = self.height.map(Height).into_iter();
-        Ok(height.fold(checker, ProofChecker::at_height))
     }
 }
 
 impl Query<'_> {
     fn names(&self) -> Names {
         self.names.clone()
+    }
+
+    /// The nodes that may have what this one lacks.
+    fn others(&self) -> impl Iterator<Item = Client> {
+        let others = self.context.others(self.client);
+        others.map(|other| self.reading.client(other))
+    }
+
+    /// No proof shows that there is no such transaction or block, so only a current node may say it.
+    fn find(&self, show: impl Fn(&Self) -> Result) -> Result {
+        match show(self) {
+            Err(failure) if failure.code == "not_found" => {}
+            shown => return shown,
+        }
+        self.checker.current_height()?;
+        // The node may have caught up meanwhile.
+        show(self)
     }
 
     fn verdict(&self, verified: bool) -> String {
@@ -122,6 +137,8 @@ impl Query<'_> {
             document["proof"] = json!(state.proof);
             document["header"] = json!(state.header);
             document["certificate"] = json!(state.certificate);
+        } else if let Some(age) = self.checker.excess_age() {
+            document["age_seconds"] = age.as_secs().into();
         }
         self.context
             .out
@@ -278,8 +295,8 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
         let message = "pending transactions are in no block";
         return Err(Failure::usage(message).help("remove --height, --min-height and --trust"));
     }
-    if args.height.is_some() && args.min_height.is_some() {
-        let message = "--min-height has no effect with --height";
+    if args.height.is_some() && (args.min_height.is_some() || args.reading.max_age.is_some()) {
+        let message = "--min-height and --max-age have no effect with --height";
         return Err(Failure::usage(message).help("remove one of them"));
     }
     if let QueryCommand::Tx { id: text } | QueryCommand::Block { block: text } = &args.command
@@ -310,11 +327,12 @@ fn show(context: &Context, args: &QueryArgs) -> Result {
         QueryCommand::Members => read(&members::list_members),
         QueryCommand::Fees => read(&fees::show_fees),
         QueryCommand::Tx { id } => {
-            read(&|query| block::show_transaction(query, &typed::hash_digits(id)))
+            let id = typed::hash_digits(id);
+            read(&|query| query.find(|query| block::show_transaction(query, &id)))
         }
         QueryCommand::Block { block } => {
             let name = typed::block_name(block)?;
-            read(&|query| block::show_block(query, &name))
+            read(&|query| query.find(|query| block::show_block(query, &name)))
         }
         QueryCommand::Pending => pending::run(context),
         QueryCommand::Validators => read(&show_validators),

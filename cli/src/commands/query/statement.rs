@@ -28,7 +28,7 @@ pub(super) fn run(context: &Context, args: &QueryArgs, what: &StatementArgs) -> 
     let names = Names::of_chain(context);
     let address = names.address(&what.account)?;
     let shown = args.read(context, &|query: &Query<'_>| {
-        let (node, others) = ((query.checker, query.client), context.others(query.client));
+        let (node, others) = ((query.checker, query.client), query.others());
         let statement = get_statement(
             node,
             others,

@@ -6,7 +6,7 @@ use super::QueryArgs;
 use crate::{
     failure::{Failure, Result},
     governance::upgrade::{add_versions, best_informed, has_approved, name, tally},
-    nodes::{context::Context, proofs::verification_text},
+    nodes::{context::Context, proofs::verification_text, reading::Reading},
     output::table::{fields, grouped, or_dash, table},
 };
 use client::{
@@ -37,7 +37,10 @@ pub fn show_upgrade(context: &Context, args: &QueryArgs) -> Result {
         upgrade = later;
     }
     let client = client.with_min_height(args.min_height.map(Height));
-    let checker = args.checker(context, &client)?;
+    let reading = Reading::new(context, args.reading, args.trust)?;
+    let client = reading.client(client);
+    // A chain can be stalled because its validators lack a version, which this shows.
+    let checker = reading.checker(&client)?.any_age();
     // Any proven answer comes with the newest header.
     let path = paths::PARAMETERS.to_owned() + &query(None, &["proof=true"]);
     let (answer, is_proven) = checker.get_verified::<ChainParameters>(&path, &())?;

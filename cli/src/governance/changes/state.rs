@@ -260,7 +260,7 @@ pub fn validator_names(
 /// The validators of the latest block and the next two. They are the node's word.
 pub fn validator_sets(client: &Client) -> Result<ValidatorSets> {
     let answer: api::Validators = client.get(paths::VALIDATORS)?;
-    let checker = ProofChecker::new(None, client);
+    let checker = ProofChecker::for_hints(client);
     only_entry(&checker, client, &answer.state_proof)
 }
 

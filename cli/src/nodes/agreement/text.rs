@@ -5,6 +5,8 @@ use crate::{
     output::table::{counted, grouped, short},
     testnet::create::now,
 };
+use client::age_text;
+use std::time::Duration;
 
 const NAMES_MAX: usize = 5;
 
@@ -185,7 +187,7 @@ impl NodeVerdict {
 
     fn age(&self) -> String {
         match self.block_time {
-            Some(time) => duration(now().0.saturating_sub(time.0) / 1000),
+            Some(time) => age_text(Duration::from_millis(now().0.saturating_sub(time.0))),
             None => counted(self.age_blocks.unwrap_or_default(), "block"),
         }
     }
@@ -206,14 +208,5 @@ impl NodeVerdict {
         Some(format!(
             "its state root at height {height} is {root}, but {expected}"
         ))
-    }
-}
-
-fn duration(seconds: u64) -> String {
-    match seconds {
-        ..120 => format!("{seconds} s"),
-        120..7_200 => format!("{} min", seconds / 60),
-        7_200..172_800 => format!("{} h", seconds / 3_600),
-        _ => format!("{} days", seconds / 86_400),
     }
 }

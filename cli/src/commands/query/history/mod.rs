@@ -62,7 +62,7 @@ fn show_history(query: &Query<'_>, subject: &Key, what: &HistoryArgs) -> Result 
     let nonce = nonce.map(get).transpose()?;
     let nonce = nonce.map(|(answer, _)| answer.account.nonce);
     let limit = usize::try_from(what.limit).unwrap_or(usize::MAX);
-    let others = context.others(client);
+    let others = query.others();
     let joined = match subject {
         Key::Space(name) => get_program_history((checker, client), others, name, before, limit),
         _ => get_joined_history((checker, client), others, subject, before, limit),
