@@ -20,7 +20,7 @@ from harness.program import binary, eventually, sandbox, stop
 PLENTY = 1_000_000
 FAULTS_SHOWN = 12
 # These hold nothing that a later command relies on.
-HARMLESS = ("*lock", "*.log", "*/sending/*", "*/tintype-path")
+HARMLESS = ("*lock", "*.log", "*/sending/*", "*/newest-block.json", "*/tintype-path")
 # A node that the disk has ended cleans these up at its next start, as after a crash.
 OF_A_NODE = tuple(f"*/{store}/*" for store in ("index", "history", "wal", "ledger*", "movements*", "snapshots"))
 # SQLite takes an empty file as a new one.

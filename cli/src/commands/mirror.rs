@@ -4,7 +4,7 @@ use crate::{
     archives::trust::TrustArgs,
     failure::{Exit, Failure, Result},
     names::Names,
-    nodes::{KnownNode, REMOTE_TIMEOUT, ask_all, context::Context},
+    nodes::{KnownNode, REMOTE_TIMEOUT, ask_all, context::Context, pinning::pinned_genesis},
     output::table::{fields, grouped, table},
     testnet::{Testnet, create::now},
 };
@@ -49,6 +49,9 @@ pub struct SourceArgs {
     pub from: Vec<String>,
     #[command(flatten)]
     pub trust: TrustArgs,
+    /// Without a genesis or a trusted block, accept the chain that the source has
+    #[arg(long)]
+    pub unverified: bool,
 }
 
 #[derive(Debug, Subcommand)]
@@ -64,8 +67,10 @@ pub enum MirrorCommand {
 }
 
 pub fn run(context: &Context, args: &MirrorArgs) -> Result {
-    let has_options =
-        args.once || !args.source.from.is_empty() || args.source.trust.given()?.is_some();
+    let has_options = args.once
+        || args.source.unverified
+        || !args.source.from.is_empty()
+        || args.source.trust.given()?.is_some();
     match (&args.command, &args.database) {
         (Some(MirrorCommand::Verify { database, source }), None) if !has_options => {
             check(context, database, source)
@@ -83,9 +88,19 @@ impl SourceArgs {
         if self.trust.given()?.is_some() || Testnet::at(&context.dir).genesis_file().exists() {
             return Ok((self.trust.resolve(context)?, true));
         }
-        context.out.note(
-            "warning: nothing shows that this is the right chain; set --dir, --genesis or --trust",
-        );
+        if self.from.is_empty()
+            && let Some(genesis) = pinned_genesis(context, &context.client()?)?
+        {
+            return Ok((Trust::Genesis(Box::new(genesis.into())), true));
+        }
+        if !self.unverified {
+            let message = format!(
+                "cannot verify the chain: {} has no genesis.json",
+                context.dir.display()
+            );
+            return Err(Failure::new(Exit::Disagreement, "unverified", message)
+                .help("set --dir, --genesis or --trust; --unverified accepts the chain that the source has"));
+        }
         if !self.from.is_empty() {
             return Ok((Trust::SelfSigned, false));
         }

@@ -112,7 +112,7 @@ Examples:
     #[command(after_help = "\
 Examples:
   tintype token add shop --scope send --dir /var/lib/tintype
-  TINTYPE_TOKEN=TOKEN tintype query account bob --node https://rome.example
+  TINTYPE_TOKEN=TOKEN tintype status https://rome.example
   tintype token remove shop --dir /var/lib/tintype")]
     Token(token::TokenCommand),
     /// Run a remote signer that holds a validator's key

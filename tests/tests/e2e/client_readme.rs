@@ -3,9 +3,11 @@
 const TINTYPE: &str = env!("CARGO_BIN_EXE_tintype-under-test");
 
 use client::{
-    Client, Options, Sender,
+    Client, Options, ProofChecker, Sender,
     api::Account,
-    ledger::{hash::Address, keys::SecretKey, transaction::Operation, units::Amount},
+    ledger::{
+        genesis::Genesis, hash::Address, keys::SecretKey, transaction::Operation, units::Amount,
+    },
     paths,
 };
 use serde_json::Value;
@@ -51,7 +53,10 @@ fn a_payment_during_a_partition_is_made_once() {
     testnet.run("testnet heal");
     pay(60).unwrap();
 
-    let answer: Account = client.get(&paths::account(&shop)).unwrap();
+    let genesis = std::fs::read(testnet.0.path().join("genesis.json")).unwrap();
+    let checker = ProofChecker::new(Genesis::from_json(&genesis).ok(), &client);
+    let path = paths::account(&shop) + "?proof=true";
+    let (answer, _) = checker.get_verified::<Account>(&path, &shop).unwrap();
     assert_eq!(answer.account.balance, Amount(5));
 }
 

@@ -16,7 +16,7 @@ pub const DEFAULT_MAX_AGE: Duration = Duration::from_secs(60);
 /// A process that holds the file's lock for longer may be suspended.
 const LOCK_TIMEOUT: Duration = Duration::from_millis(200);
 const LOCK_POLL: Duration = Duration::from_millis(1);
-/// Every block is padded to this length, so that one write replaces the whole file.
+/// Every block is padded to this length, so that one write replaces the block before it.
 const FILE_BYTES: usize = 256;
 
 /// The settings of a client for reads of the present.
@@ -124,5 +124,6 @@ fn store_block(path: &Path, block: &SeenBlock) -> Option<()> {
     }
     let (text, width) = (serde_json::to_string(block).ok()?, FILE_BYTES - 1);
     file.rewind().ok()?;
-    file.write_all(format!("{text:width$}\n").as_bytes()).ok()
+    file.write_all(format!("{text:width$}\n").as_bytes()).ok()?;
+    file.set_len(FILE_BYTES as u64).ok()
 }
