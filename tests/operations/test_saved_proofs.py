@@ -19,7 +19,7 @@ from tintype import Client, Genesis, SecretKey, Sender, Transaction, Transfer, c
 GENESIS = "--genesis testnet/genesis.json"
 LATER_SECONDS = 400 * 24 * 3600
 # Fields that the same code checks in each kind of answer.
-SHARED = ("trust_path", "header", "certificate", "block", "applied_in")
+SHARED = ("trust_path", "header", "certificate", "applied_in")
 # Becomes a second field of the same name in the file.
 TWICE = "<twice>"
 
@@ -54,7 +54,7 @@ def edits(value: Any, path: tuple[str, ...] = ()) -> Iterator[tuple[str, tuple[s
 
 
 def header_of(answer: Any) -> Any:
-    return (answer.get("block") or answer.get("record") or answer)["header"]
+    return answer.get("record", answer)["header"]
 
 
 class Auditor(Scene):
@@ -131,11 +131,11 @@ class Pruned(Auditor):
                 report = self.verified(answer)
                 self.assertIn("retired", report["assumption"])
                 self.assertIn(report["assumption"], text_of(self.program, f"verify answer answer.json {GENESIS}"))
-                self.assertFalse(set(SHARED) & set(report["not_proven"]))
+                self.assertEqual(report["not_proven"], [])
                 self.assertEqual("absent" in report["proven"], kind.startswith("no "))
                 # A trusted block does not prove the time of an earlier one.
                 if kind == "reference":
-                    self.assertEqual(report["proven"].pop("time"), self.saved["payment"]["block"]["time"])
+                    self.assertEqual(report["proven"].pop("time"), self.saved["payment"]["time"])
                 self.assert_has(self.verified(answer, self.trust(answer)), assumption=None, proven=report["proven"])
         proven = {kind: self.verified(self.saved[kind])["proven"] for kind in ("payment", "failure", "call")}
         self.assert_has(proven["payment"], status="committed", memo="rent", reference="INV-7")

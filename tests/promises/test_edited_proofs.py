@@ -5,6 +5,7 @@ tests/operations/test_saved_proofs.py changes every field of every kind, which t
 
 import json
 
+from harness.program import fetch
 from harness.scene import Scene
 
 # The smallest integer that a floating-point number cannot store.
@@ -31,6 +32,20 @@ class Edited(Scene):
         report = self.verify(saved | {"validators": [validator | {"name": "central-bank"}]})
         self.assertEqual(report["proven"]["validators"], [validator | {"name": None}])
         self.assertIn("name", report["not_proven"])
+
+    def test_a_new_file_holds_only_what_is_proven(self) -> None:
+        self.program("tx space create notes --from alice")
+        self.program("tx put notes hello world --from alice")
+        found = [self.program(f"query {line} --proof") for line in ("space notes", "record notes hello")]
+        absent = [self.program(f"query {line} --proof", 3) for line in ("space none", "reference rich none")]
+        for saved in (*self.saved.values(), *found, *absent):
+            self.assertEqual(self.verify(saved)["not_proven"], [], saved)
+
+    def test_false_movements_are_named(self) -> None:
+        answer = fetch(f"{self.program.url('testnet/node0')}/v1/transactions/{self.saved['tx']['id']}?proof=true")
+        self.assertIn("movements", self.verify(answer)["not_proven"])
+        answer["movements"][0]["amount"] *= 1000
+        self.assertIn("`movements`", self.verify(answer, 4)["error"]["message"])
 
     def test_a_rounded_number_is_named(self):
         fields = {"tx": "operations.amount", "block": "transactions_detail.operations.amount"}

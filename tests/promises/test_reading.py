@@ -85,7 +85,7 @@ class Newcomers(Scene):
         pruned, answers = json.dumps({"error": {"code": "pruned", "message": "gone", "help": ""}}).encode(), []
 
         def answer(path, _):
-            return answers.pop() if answers and f"/blocks/{self.paid['height']}" in path else None
+            return answers.pop() if answers and "/transactions?" in path else None
 
         with proxy(self.program.url("testnet/node0"), answer) as url:
             client = tintype.Client(url, trust=tintype.Genesis.load(genesis))

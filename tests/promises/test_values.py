@@ -65,12 +65,12 @@ class Values(Scene):
 
     def test_a_queried_block_is_verified_offline_with_its_transactions(self):
         verify = f"verify answer block.json --genesis {self.genesis}"
-        for option in ("", "--proof"):
+        for option, not_proven in (("", ["movements", "fee"]), ("--proof", [])):
             block = self.program(f"query block {self.height} {option} --dir a")
             self.program.write("block.json", block)
             report = self.program(verify)
             self.assertTrue(report["verified"])
-            self.assertIn("movements", report["not_proven"])
+            self.assertEqual(report["not_proven"], not_proven)
         first, *rest = block["transactions_detail"]
         for details in ([first | {"nonce": first["nonce"] + 1}, *rest], [first, first, *rest], rest, [*rest, first]):
             self.program.write("block.json", block | {"transactions_detail": details})

@@ -1,15 +1,47 @@
-//! The history of an account, a space or a record. Each transaction is verified with its block.
+//! The history of an account, a space or a record. Each transaction is verified by its path.
 
 use crate::{
-    Client, Explained, ProofChecker, Result, answer::is_detail_of, paths, programs::receipt_in,
+    Client, ProofChecker, Result,
+    transaction::{NO_RECEIPT, receipt_of, with_proof},
 };
-use api_types::{Block, History, MovementsById, TransactionAnswer, TransactionDetail};
+use api_types::{History, InclusionProof, MovementsById, Receipt, TransactionDetail};
 use ledger::{
+    block::{CertifiedHeader, Header},
     meaning::has_unrecognized,
-    state::{Code, Outcome, entries::Key, failed_calls, subjects, subjects_with_receipt},
+    state::{Code, Outcome, entries::Key, failed_calls, subjects_with_receipt},
+    transaction::Transaction,
     units::Height,
 };
 use percent_encoding::percent_decode_str;
+use serde::Deserialize;
+
+/// A [`History`] with the proof of each item.
+#[derive(Deserialize)]
+struct PageWithProofs {
+    transactions: Vec<ItemWithProof>,
+    next: Option<String>,
+    from_height: Height,
+    to_height: Height,
+    #[serde(default)]
+    headers: Vec<CertifiedHeader>,
+}
+
+#[derive(Deserialize)]
+struct ItemWithProof {
+    #[serde(flatten)]
+    detail: TransactionDetail,
+    inclusion: Option<InclusionProof>,
+    /// As the node says, until the proven one replaces it.
+    receipt: Option<Receipt>,
+}
+
+/// A page of one node's history, after its proofs were checked.
+pub(crate) struct CheckedPage {
+    pub page: History,
+    pub movements: MovementsById,
+    pub receipts: Vec<Receipt>,
+    pub verified: bool,
+}
 
 /// Requests a page of the history of `subject`. Also returns whether each transaction is proven to be in its block, with this outcome. Nothing
 /// proves that the list is complete.
@@ -28,59 +60,104 @@ pub fn get_history(
     {
         checker.current_height()?;
     }
-    let (history, _, verified) = get_with_movements(checker, client, subject, path)?;
-    Ok((history, verified))
+    let checked = get_checked_page(checker, client, subject, path)?;
+    Ok((checked.page, checked.verified))
 }
 
-/// A node can prune a block after it has listed it. Its next page then leaves that block out.
-pub(crate) fn get_with_movements(
+pub(crate) fn get_checked_page(
     checker: &ProofChecker<'_>,
     client: &Client,
     subject: &Key,
     path: &str,
-) -> Result<(History, MovementsById, bool)> {
-    match get_verified_page(checker, client, subject, path) {
-        Err(error) if error.code == "pruned" => get_verified_page(checker, client, subject, path),
-        page => page,
-    }
-}
-
-fn get_verified_page(
-    checker: &ProofChecker<'_>,
-    client: &Client,
-    subject: &Key,
-    path: &str,
-) -> Result<(History, MovementsById, bool)> {
-    let (mut history, movements): (History, _) = client.get_with_movements(path)?;
+) -> Result<CheckedPage> {
+    let get = || with_proof(checker, path, |path| client.get_with_movements(path));
+    let (mut found, movements): (PageWithProofs, _) = match get() {
+        // A node can prune a block while it makes the page. Its next page leaves that block out.
+        Err(error) if error.code == "pruned" => get(),
+        answer => answer,
+    }?;
+    let items = &mut found.transactions;
     // A node merges two lists for `failed=true`, and does not look for equal entries.
-    history.transactions.dedup();
-    if !is_in_order(&history, path) {
+    items.dedup_by(|one, other| one.detail == other.detail);
+    let page = History {
+        transactions: items.iter().map(|item| item.detail.clone()).collect(),
+        next: found.next,
+        from_height: found.from_height,
+        to_height: found.to_height,
+        headers: Vec::new(),
+    };
+    if !is_in_order(&page, path) {
         return Err(checker.invalid_answer("its transactions are repeated or out of order"));
     }
+    let mut subjects = vec![subject.clone()];
+    if let Key::Space(name) = subject
+        && path.split(['?', '&']).any(|part| part == "failed=true")
+    {
+        subjects.push(failed_calls(name));
+    }
     let mut verified = true;
-    let is_asked = path.split(['?', '&']).any(|part| part == "failed=true");
-    let failed = match subject {
-        Key::Space(name) if is_asked => Some(failed_calls(name)),
-        _ => None,
-    };
-    let of_blocks = history.transactions.chunk_by(|a, b| a.height == b.height);
-    for transactions in of_blocks {
-        let Some(first) = transactions.first() else {
-            continue;
-        };
-        let name = first.height.to_string();
-        let block: Block = client.get(&paths::block(&name))?;
-        verified &= checker.verify_block(&block, &name)?;
-        for one in transactions {
-            if !is_detail_of(one, &block)
-                || !is_about(checker, client, (one, &block), subject, failed.as_ref())?
-            {
-                let why = "a transaction does not match its block, or belongs to another history";
-                return Err(checker.invalid_answer(why));
-            }
+    for of_block in items.chunk_by_mut(|a, b| a.detail.height == b.detail.height) {
+        let height = of_block.first().map(|item| item.detail.height);
+        let mut headers = found.headers.iter();
+        let certified = headers.find(|one| Some(one.header.height) == height);
+        if let Some(certified) = certified {
+            verified &= checker.verify_certified(certified.clone())?;
+        }
+        for item in of_block {
+            verified &= item.verify(checker, certified.map(|one| &one.header), &subjects)?;
         }
     }
-    Ok((history, movements, verified))
+    let receipts = found.transactions.into_iter();
+    Ok(CheckedPage {
+        page,
+        movements,
+        receipts: receipts.filter_map(|item| item.receipt).collect(),
+        verified,
+    })
+}
+
+impl ItemWithProof {
+    /// Verifies that the block of `header` contains it, and that it concerns one of `subjects`.
+    /// Returns false if a part of the proof is missing, and that is accepted.
+    fn verify(
+        &mut self,
+        checker: &ProofChecker<'_>,
+        header: Option<&Header>,
+        subjects: &[Key],
+    ) -> Result<bool> {
+        let invalid = || {
+            let why = "a transaction does not match its block, or belongs to another history";
+            checker.invalid_answer(why)
+        };
+        let TransactionDetail {
+            id,
+            height: _,
+            index,
+            time,
+            outcome,
+            content,
+        } = &self.detail;
+        let signed = content.signed().filter(|_| content.belongs_to(id));
+        let transaction = signed.ok_or_else(invalid)?.transaction;
+        let (Some(inclusion), Some(header)) = (&self.inclusion, header) else {
+            checker.report_unproven("a transaction has no proof")?;
+            return Ok(false);
+        };
+        if (*index, *outcome, *time) != (inclusion.index, inclusion.outcome, header.time)
+            || !inclusion.proves(*id, header)
+        {
+            return Err(invalid());
+        }
+        self.receipt = receipt_of(checker, *id, inclusion, header)?;
+        if transaction.uses_programs() && self.receipt.is_none() {
+            checker.report_unproven(NO_RECEIPT)?;
+            return Ok(false);
+        }
+        if !is_about(&transaction, inclusion, header, subjects) {
+            return Err(invalid());
+        }
+        Ok(true)
+    }
 }
 
 pub(crate) fn position(text: &str) -> Option<(Height, u32)> {
@@ -107,26 +184,20 @@ fn is_in_order(page: &History, path: &str) -> bool {
 /// Only its receipt shows what a program has written, and whom it has paid. An unrecognized
 /// operation may concern any entry.
 fn is_about(
-    checker: &ProofChecker<'_>,
-    client: &Client,
-    (detail, block): (&TransactionDetail, &Block),
-    subject: &Key,
-    failed: Option<&Key>,
-) -> Result<bool> {
-    let Some(signed) = detail.content.signed() else {
-        return Ok(false);
-    };
-    let (transaction, outcome) = (&signed.transaction, &Outcome::from(detail.outcome));
-    if detail.outcome == Code::Applied && has_unrecognized(&transaction.operations) {
-        return Ok(true);
+    transaction: &Transaction,
+    inclusion: &InclusionProof,
+    header: &Header,
+    subjects: &[Key],
+) -> bool {
+    if inclusion.outcome == Code::Applied && has_unrecognized(&transaction.operations) {
+        return true;
     }
-    let obvious = subjects(transaction, outcome);
-    let is_obvious = obvious.contains(subject) || failed.is_some_and(|key| obvious.contains(key));
-    if is_obvious || !transaction.uses_programs() {
-        return Ok(is_obvious);
-    }
-    let answer: Explained<TransactionAnswer> = client.get(&paths::transaction(&detail.id))?;
-    let (receipt, _) = receipt_in(checker, client, block, &answer)?;
-    let all = subjects_with_receipt(transaction, outcome, Some(&receipt));
-    Ok(receipt.index == detail.index && all.contains(subject))
+    let page = inclusion.proven_receipt_page(header);
+    let receipts = page.and_then(|page| page.transaction.receipts());
+    let receipt = receipts
+        .iter()
+        .flatten()
+        .find(|one| one.index == inclusion.index);
+    let own = subjects_with_receipt(transaction, &Outcome::from(inclusion.outcome), receipt);
+    subjects.iter().any(|subject| own.contains(subject))
 }

@@ -5,10 +5,10 @@
 
 use crate::{
     Client, Error, ProofChecker, Result,
-    history::{get_with_movements, position},
+    history::{CheckedPage, get_checked_page, position},
     paths,
 };
-use api_types::{History, MovementsById, Status, TransactionDetail};
+use api_types::{History, MovementsById, Receipt, Status, TransactionDetail};
 use ledger::{state::entries::Key, units::Height};
 use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
 use serde::Serialize;
@@ -31,8 +31,8 @@ pub struct JoinedHistory {
     pub missing: Vec<MissingHeights>,
     /// Whether each transaction is proven to be in its block.
     pub verified: bool,
-    /// Whether failed calls were asked for, and a node that is too old to list them has answered.
-    pub lacks_failed_calls: bool,
+    /// Those of the page's transactions that use programs. They are proven like the transactions.
+    pub receipts: Vec<Receipt>,
     /// Those of the page, as the nodes say.
     pub movements: MovementsById,
 }
@@ -91,11 +91,13 @@ fn get_joined(
             None => client.get::<Status>(paths::STATUS)?.height,
         },
     };
-    let mut movements = MovementsById::default();
-    let first = get_page((checker, client), subject, before, limit, &mut movements)?;
-    let mut verified = first.is_proven;
-    let mut lacks_failed_calls = first.lacks_failed_calls;
-    let mut pages = vec![first.page];
+    let CheckedPage {
+        page,
+        mut movements,
+        mut receipts,
+        mut verified,
+    } = get_page((checker, client), subject, before, limit)?;
+    let mut pages = vec![page];
     let mut others = others.filter(|o| o.url() != client.url());
     let mut missing = missing_from(&pages, top);
     while let Some(gap) = missing.last().copied()
@@ -103,21 +105,16 @@ fn get_joined(
     {
         let below = (gap.to < top).then(|| format!("{}-0", gap.to.next()));
         let node = (&checker.asking(&other), &other);
-        let Ok(answer) = get_page(
-            node,
-            subject,
-            below.as_deref().or(before),
-            limit,
-            &mut movements,
-        ) else {
+        let Ok(answer) = get_page(node, subject, below.as_deref().or(before), limit) else {
             continue;
         };
         let mut page = answer.page;
         if below.is_some() {
             page.to_height = page.to_height.min(gap.to);
         }
-        verified &= answer.is_proven;
-        lacks_failed_calls |= answer.lacks_failed_calls;
+        verified &= answer.verified;
+        movements.append(answer.movements);
+        receipts.extend(answer.receipts);
         pages.push(page);
         missing = missing_from(&pages, top);
     }
@@ -125,20 +122,14 @@ fn get_joined(
     if let Some(gap) = missing.iter().rfind(|gap| gap.to < top) {
         page.from_height = gap.to.next();
     }
+    receipts.retain(|receipt| page.transactions.iter().any(|one| one.id == receipt.id));
     Ok(JoinedHistory {
         page,
         missing,
         verified,
-        lacks_failed_calls,
+        receipts,
         movements,
     })
-}
-
-/// A page as one node has answered it.
-struct NodePage {
-    page: History,
-    is_proven: bool,
-    lacks_failed_calls: bool,
 }
 
 fn get_page(
@@ -146,8 +137,7 @@ fn get_page(
     (subject, wants_failed): (&Key, bool),
     before: Option<&str>,
     limit: usize,
-    movements: &mut MovementsById,
-) -> Result<NodePage> {
+) -> Result<CheckedPage> {
     let mut path = match subject {
         Key::Account(address) => paths::account_history(address),
         Key::Space(space) => paths::space_history(space),
@@ -162,29 +152,9 @@ fn get_page(
     };
     path += &format!("?limit={limit}");
     path.extend(before.map(|before| format!("&before={}", paths::encoded(before))));
-    // Older nodes refuse the parameters that they do not know.
-    let mut parameters = vec!["&past=true"];
-    parameters.extend(wants_failed.then_some("&failed=true"));
-    loop {
-        match get_with_movements(
-            checker,
-            client,
-            subject,
-            &(path.clone() + &parameters.concat()),
-        ) {
-            Err(error) if error.code == "bad_request" && parameters.pop().is_some() => {}
-            answer => {
-                let lacks_failed_calls = wants_failed && parameters.len() < 2;
-                let (page, its, is_proven) = answer?;
-                movements.append(its);
-                return Ok(NodePage {
-                    page,
-                    is_proven,
-                    lacks_failed_calls,
-                });
-            }
-        }
-    }
+    path += "&past=true";
+    path.extend(wants_failed.then_some("&failed=true"));
+    get_checked_page(checker, client, subject, &path)
 }
 
 /// The heights from 1 to `top` that none of the pages covers.

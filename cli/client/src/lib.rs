@@ -35,6 +35,7 @@ mod references;
 mod resolver;
 mod sender;
 mod statement;
+mod transaction;
 mod trust_path;
 
 pub use answer::{
@@ -73,6 +74,7 @@ pub use records::{SpaceRecords, get_first_records, get_records};
 pub use references::{get_reference, get_unit};
 pub use sender::{Options, Progress, Sender};
 pub use statement::{ProvenParts, STATEMENT_LINES_MAX, Statement, StatementLine, get_statement};
+pub use transaction::{FoundTransaction, get_transaction};
 pub use trust_path::TrustPath;
 
 #[cfg(test)]

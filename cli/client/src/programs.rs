@@ -1,13 +1,15 @@
 //! Reads programs, their receipts and the answers to queries.
 
-use crate::{Client, Error, ErrorKind, Explained, ProofChecker, Result, get_entries, paths};
+use crate::{
+    Client, Error, ErrorKind, Explained, ProofChecker, Result, get_entries, get_transaction, paths,
+};
 use api_types::{
     Block, ChainParameters, ProgramError, QueryResult, Receipt, Record, TransactionAnswer,
 };
 use ledger::{
     hash::{Address, TxId},
     meaning::Reason,
-    program::{Program, address_of, receipt},
+    program::{Program, address_of},
     state::entries::{Key, Space},
     units::Height,
 };
@@ -17,8 +19,8 @@ pub const PROGRAM_FAILED_CODE: &str = Reason::PROGRAM_ERROR_CODE;
 /// The arguments of a query travel in the head of a request, with up to three bytes for each.
 const QUERY_ARGUMENTS_BYTES_MAX: usize = 8 << 10;
 
-/// Requests what the programs in a transaction did, and returns whether its block proves this. `None`
-/// if the transaction uses no program, or is in no block yet.
+/// Requests what the programs in a transaction did, and returns whether that is proven. `None` if
+/// the transaction uses no program, or is in no block yet.
 ///
 /// # Errors
 /// [`ErrorKind::NotVerified`] if the block has another receipt.
@@ -27,49 +29,39 @@ pub fn get_receipt(
     client: &Client,
     id: &TxId,
 ) -> Result<Option<(Receipt, bool)>> {
-    let answer: Explained<TransactionAnswer> = client.get(&paths::transaction(id))?;
-    let Some(height) = answer.height else {
-        return Ok(None);
+    let found = match get_transaction(checker, client, &id.to_string()) {
+        Err(error) if error.code == "unverified" => {
+            return receipt_by_block(checker, client, id).ok_or(error).map(Some);
+        }
+        found => found?,
     };
-    let content = answer
-        .content
-        .as_ref()
-        .filter(|content| content.belongs_to(id));
-    let signed = content.and_then(|content| content.signed());
-    if signed.is_some_and(|signed| !signed.transaction.uses_programs()) {
-        return Ok(None);
+    let answer = found.answer;
+    if answer.height.is_some() && answer.content.is_none() && answer.receipt.is_none() {
+        checker.report_unproven("it has neither the transaction nor a receipt")?;
     }
-    let name = height.to_string();
-    let block: Block = client.get(&paths::block(&name))?;
-    let verified = checker.verify_block(&block, &name)?;
-    let (receipt, page) = receipt_in(checker, client, &block, &answer)?;
-    match answer.id == Some(*id) {
-        true => Ok(Some((Receipt::new(*id, &receipt, Some(page)), verified))),
-        false => Err(checker.invalid_answer("it is for another transaction than requested")),
-    }
+    Ok(answer.receipt.map(|receipt| (receipt, found.verified)))
 }
 
-/// The receipt that `block` has for the transaction of an answer, and the id of its page.
-pub(crate) fn receipt_in(
+/// A node of release 0.1.7 has no paths, but a call that it has committed must not look failed.
+fn receipt_by_block(
     checker: &ProofChecker<'_>,
     client: &Client,
-    block: &Block,
-    answer: &Explained<TransactionAnswer>,
-) -> Result<(receipt::Receipt, TxId)> {
-    let invalid =
-        || checker.invalid_answer("it names no receipt that is in the transaction's block");
-    let page = answer.receipt.as_ref().and_then(|receipt| receipt.page);
-    let page = page.filter(|page| block.transactions.contains(page));
-    let page = page.ok_or_else(invalid)?;
-    let found: TransactionAnswer = client.get(&paths::transaction(&page))?;
-    let signed = found.content.and_then(|content| content.signed());
-    let signed = signed.filter(|signed| signed.id() == page);
-    let receipts = signed.and_then(|signed| signed.transaction.receipts());
-    let is_its = |r: &receipt::Receipt| {
-        answer.id.is_some() && block.transactions.get(r.index as usize) == answer.id.as_ref()
-    };
-    let receipt = receipts.into_iter().flatten().find(is_its);
-    Ok((receipt.ok_or_else(invalid)?, page))
+    id: &TxId,
+) -> Option<(Receipt, bool)> {
+    let get = |id: &TxId| client.get::<Explained<TransactionAnswer>>(&paths::transaction(id));
+    let answer = get(id).ok()?;
+    let name = answer.height?.to_string();
+    let block: Block = client.get(&paths::block(&name)).ok()?;
+    let verified = checker.verify_block(&block, &name).ok()?;
+    let page = get(&answer.receipt?.page?)
+        .ok()?
+        .content
+        .as_ref()?
+        .signed()?;
+    let page_id = Some(page.id()).filter(|id| block.transactions.contains(id))?;
+    let mut receipts = page.transaction.receipts()?.into_iter();
+    let receipt = receipts.find(|one| block.transactions.get(one.index as usize) == Some(id))?;
+    Some((Receipt::new(*id, &receipt, Some(page_id)), verified))
 }
 
 /// Requests the owner and the hash of a program's code, and returns whether they are proven.

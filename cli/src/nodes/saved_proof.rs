@@ -1,7 +1,7 @@
 //! The parts of a saved proof that `query` and `picture prove` write, and `verify answer` reads.
 
 use crate::{
-    failure::Result,
+    failure::{Exit, Failure, Result},
     output::{Output, table::visible},
 };
 use client::{Client, ProofChecker, TrustPath, light_block};
@@ -70,6 +70,22 @@ impl SavedHeader {
             certificate: self.certificate.clone(),
         }
     }
+}
+
+/// The error in a proof of absence. Its words are fixed, so that nobody can change them unnoticed.
+pub fn absence_failure() -> Failure {
+    let message = "the entry in the field absent does not exist (proven)";
+    Failure::new(Exit::Refused, "not_found", message)
+        .help("check this proof with tintype verify answer")
+}
+
+/// Removes the names and the node's words from the document of an entry.
+pub fn remove_unproven(document: &mut Value) {
+    if let Some(fields) = document.as_object_mut() {
+        fields.retain(|name, _| !["name", "node_says"].contains(&&**name));
+    }
+    let validators = document.get_mut("validators").and_then(Value::as_array_mut);
+    validators.into_iter().flatten().for_each(remove_unproven);
 }
 
 /// The header that an answer rests on, unverified. An answer about the genesis state has none.

@@ -3,7 +3,7 @@
 use crate::server::{serve, status};
 use cli::api;
 use ledger::{
-    block::CommittedBlock,
+    block::{CommittedBlock, TransactionTree},
     codec,
     genesis::Genesis,
     hash::{Address, TxId},
@@ -338,7 +338,11 @@ impl Chain {
         let block = self.block(at + 1);
         let failed = at == 1;
         let outcome = self.blocks[at].outcomes[0];
+        let tree = TransactionTree::new([(self.ids[at], &outcome)]);
         let answer = json!({
+            "inclusion": api::InclusionProof::new(&tree.path(0).unwrap(), outcome.code),
+            "header": block.header,
+            "certificate": block.certificate,
             "id": id,
             "status": if failed { "failed" } else { "committed" },
             "code": failed.then_some("insufficient_balance"),

@@ -173,10 +173,15 @@ fn answers_that_contradict_their_proof_are_rejected() {
         (&applied, "/index", json!(1)),
         (&applied, "/height", json!(null)),
         (&applied, "/status", json!("failed")),
+        (&applied, "/inclusion/path", json!(other)),
+        (&applied, "/inclusion/count", json!(2)),
+        (&applied, "/header/time", json!(5)),
+        (&applied, "/certificate/signatures", json!([])),
+        (&failed, "/inclusion/outcome", json!("applied")),
         (&failed, "/status", json!("committed")),
         (&failed, "/code", json!("not_a_writer")),
     ] {
-        // A transaction query requests the transaction and its block. Only one of the two answers has this field.
+        // A transaction query also requests the pictures, which lack this field.
         let (pointer, value) = (place.to_owned(), lie.clone());
         let kind = line.split(' ').next().unwrap();
         let path = match kind {
@@ -297,31 +302,21 @@ fn absence_must_be_proven_too() {
     world.refused(&denies, "account alice", "verification_failed");
 }
 
-/// Only the block proves the outcome of a transaction.
+/// Only its path proves the outcome of a transaction.
 #[test]
-fn a_transaction_without_its_block_is_unverified() {
+fn a_transaction_without_its_path_is_unverified() {
     let world = World::new();
     let [applied, _] = world.chain.ids();
     let line = format!("tx {applied}");
-    let pruned = |target: &str, response: &mut (u16, Value)| {
-        if target.starts_with("/v1/blocks/") {
-            *response = error(404, "pruned", "not kept");
-        }
-    };
-    let node = world.chain.serve(pruned);
-    world.refused(&node, &line, "unverified");
-    let shown = world.shown(&node, &format!("{line} --unverified"));
-    assert_eq!(shown["verified"], false, "{shown}");
-
-    let silent = world.chain.serve(|target, (_, answer)| {
-        if target.starts_with("/v1/blocks/") {
-            answer["outcomes"] = json!(null);
-        }
-    });
-    world.refused(&silent, &line, "unverified");
+    for fields in [&["inclusion"], &["header"], &["certificate"]] {
+        let node = world.without_fields(fields, |_| ());
+        world.refused(&node, &line, "unverified");
+        let shown = world.shown(&node, &format!("{line} --unverified"));
+        assert_eq!(shown["verified"], false, "{shown}");
+    }
 
     let pending = world.chain.serve(|_, (_, answer)| {
-        for field in ["height", "block_hash", "state_root", "index"] {
+        for field in ["height", "block_hash", "state_root", "index", "inclusion"] {
             answer[field] = json!(null);
         }
         answer["status"] = json!("pending");
@@ -377,11 +372,10 @@ fn a_saved_answer_is_checked_offline() {
         let (exit, report) = world.verify(answer);
         let found = (exit, &report["verified"], &report["height"]);
         assert_eq!(found, (0, &json!(true), &answer["height"]), "{report}");
-        let is_account = answer.get("balance").is_some();
         let not_proven = report["not_proven"].as_array().unwrap();
         assert_eq!(
             not_proven.contains(&json!("next_nonce")),
-            is_account,
+            answer.get("next_nonce").is_some(),
             "{report}"
         );
         let proven = &report["proven"];

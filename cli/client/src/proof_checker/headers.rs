@@ -1,12 +1,24 @@
 //! Verifies the header of an answer with the light client, along a node's headers or saved ones.
+//!
+//! A certificate is valid at any time, so this needs no clock. Only a read of the present does.
 
 use super::{CheckError, Checked, ProofChecker, light_block_or_later, unproven};
-use crate::{Result, clock::now, paths, trust_path::TrustPath};
+use crate::{Error, Result, clock::now, paths, trust_path::TrustPath};
 use ledger::{
     block::{CertifiedHeader, Header},
     genesis::Genesis,
-    light::{Clock, FollowError, HeaderPath, LightBlock, LightError, TrustRoot, VerifiedState},
+    light::{
+        CLOCK_DRIFT_MS_MAX, Clock, FollowError, HeaderPath, LightBlock, LightError, TrustRoot,
+        VerifiedState,
+    },
+    units::TimestampMs,
     validators::ValidatorSet,
+};
+
+/// For this clock no header is too old, and none is from the future.
+const ANY_TIME: Clock = Clock {
+    now: TimestampMs(u64::MAX),
+    trusting_period_ms: u64::MAX,
 };
 
 impl ProofChecker<'_> {
@@ -74,6 +86,20 @@ impl ProofChecker<'_> {
         state.ok_or_else(|| CheckError::Unproven("the genesis has no header".into()))
     }
 
+    /// Refuses a node's state whose block is from the future, because its age cannot be told.
+    pub(super) fn refuse_future(&self, header: &Header) -> Checked<()> {
+        let (height, ahead_ms) = (header.height, header.time.0.saturating_sub(now().0));
+        if self.client.is_none() || ahead_ms <= CLOCK_DRIFT_MS_MAX {
+            return Ok(());
+        }
+        let error = FollowError::<Error>::FromFuture { height, ahead_ms };
+        unproven(format!(
+            "{error}. If that clock is right, the validators' clocks were ahead, and no node's \
+             state can be verified until about {}",
+            header.time
+        ))
+    }
+
     fn validators_of(&self, root: &TrustRoot, header: &Header) -> Checked<ValidatorSet> {
         if let TrustRoot::Header(first) = root
             && header.validators == first.validators().hash()
@@ -99,17 +125,13 @@ impl ProofChecker<'_> {
         block: &LightBlock,
         saved: Option<&TrustPath>,
     ) -> Checked<HeaderPath> {
-        let clock = Clock {
-            now: now(),
-            trusting_period_ms: u64::MAX,
-        };
         let fetch = |height| self.light_block(height);
         let or_later = |height| light_block_or_later(self.client?, height).ok();
         let followed = match saved {
             Some(path) => path
-                .verify(root.clone(), block, &clock)
+                .verify(root.clone(), block, &ANY_TIME)
                 .map(|()| HeaderPath::new()),
-            None => root.verify_across_gaps(block, &clock, &HeaderPath::new(), fetch, or_later),
+            None => root.verify_across_gaps(block, &ANY_TIME, &HeaderPath::new(), fetch, or_later),
         };
         match followed {
             Ok(fetched) => Ok(fetched),
@@ -121,11 +143,6 @@ impl ProofChecker<'_> {
                 source: LightError::OtherChain { found, expected },
                 ..
             }) => Err(self.other_chain(found, expected)),
-            Err(error @ FollowError::FromFuture { .. }) => unproven(format!(
-                "{error}. If that clock is right, the validators' clocks were ahead, and no node's \
-                 answers can be verified until about {}",
-                block.header.time
-            )),
             // The chain may use a newer protocol.
             Err(error) if !error.is_misbehaviour() => unproven(error.to_string()),
             Err(error) => Err(self.invalid(&error)),

@@ -413,6 +413,9 @@ impl<'a> ProofChecker<'a> {
         {
             return Err(self.other_chain(header.chain, genesis.chain_id()));
         }
+        if let Some(header) = &state_proof.header {
+            self.refuse_future(header)?;
+        }
         let state = match (&state_proof.header, &state_proof.certificate) {
             (Some(header), Some(certificate)) => self.verify_header(CertifiedHeader {
                 header: header.clone(),

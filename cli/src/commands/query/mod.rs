@@ -10,6 +10,7 @@ mod pending;
 mod reference;
 mod space;
 mod statement;
+mod transaction;
 mod typed;
 mod upgrade;
 
@@ -24,7 +25,7 @@ use crate::{
         context::Context,
         proofs::verification_text,
         reading::{ReadArgs, Reading},
-        saved_proof::{AbsentEntry, add_trust_path},
+        saved_proof::{AbsentEntry, absence_failure, add_trust_path, remove_unproven},
     },
     output::table::{fields, grouped, or_dash, table},
     text::operation::key_text,
@@ -146,9 +147,11 @@ impl Query<'_> {
         Ok(())
     }
 
-    /// With `--proof`, adds the headers that lead from the genesis to the document's header.
+    /// With `--proof`, keeps only what is proven, and adds the headers that lead from the genesis to
+    /// the document's header.
     fn with_trust_path(&self, mut document: Value) -> Result<Value> {
         if self.args.proof {
+            remove_unproven(&mut document);
             let is_from_genesis = document["verified"] == true && self.args.trust.is_none();
             add_trust_path(
                 self.context.out,
@@ -166,6 +169,9 @@ impl Query<'_> {
             Err(failure) if self.args.proof && failure.details.contains_key("proof") => {
                 let mut document = self.with_trust_path(json!(failure.details))?;
                 document["absent"] = json!(entry);
+                if document["verified"] == true {
+                    return Err(absence_failure().with_details(&document));
+                }
                 Err(failure.with_details(&document))
             }
             found => found,
@@ -211,8 +217,6 @@ pub enum QueryCommand {
     /// Show an account's balance before and after a period, and each change of it
     Statement(statement::StatementArgs),
     /// Show the transaction that an account has applied under a reference, or prove that there is none
-    ///
-    /// This does not cover payment lists, which record a reference only with `tx pay --reference-column`.
     Reference {
         /// Name or address of the sender
         account: String,
@@ -328,7 +332,7 @@ fn show(context: &Context, args: &QueryArgs) -> Result {
         QueryCommand::Fees => read(&fees::show_fees),
         QueryCommand::Tx { id } => {
             let id = typed::hash_digits(id);
-            read(&|query| query.find(|query| block::show_transaction(query, &id)))
+            read(&|query| query.find(|query| transaction::show_transaction(query, &id)))
         }
         QueryCommand::Block { block } => {
             let name = typed::block_name(block)?;

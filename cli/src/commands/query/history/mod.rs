@@ -6,13 +6,13 @@ use crate::{
     names::Names,
     nodes::{context::Context, proofs::verification_text},
     output::table::{fields, grouped, short, table},
-    text::history::{NO_FAILED_CALLS, summary},
+    text::history::summary,
 };
 use clap::Args;
 use client::{
     MissingHeights,
     api::{self, ExtendedDetail, History, TransactionDetail},
-    get_joined_history, get_program_history, get_receipt, paths,
+    get_joined_history, get_program_history, paths,
 };
 use ledger::{hash::Address, state::entries::Key, units::Nonce};
 use serde_json::json;
@@ -67,15 +67,11 @@ fn show_history(query: &Query<'_>, subject: &Key, what: &HistoryArgs) -> Result 
         Key::Space(name) => get_program_history((checker, client), others, name, before, limit),
         _ => get_joined_history((checker, client), others, subject, before, limit),
     }?;
-    if joined.lacks_failed_calls {
-        context.out.note(NO_FAILED_CALLS);
-    }
     let (history, missing) = (&joined.page, joined.missing.as_slice());
     let has_sent = account.and_then(|address| has_all_sent(history, address, nonce));
     // Nonces say nothing of the blocks that were not searched.
     let has_sent = has_sent.filter(|has_all| !has_all || missing.is_empty());
-    let receipts = get_receipts(query, history)?;
-    let mut transactions = ExtendedDetail::all(history.transactions.clone(), receipts);
+    let mut transactions = ExtendedDetail::all(history.transactions.clone(), joined.receipts);
     joined.movements.add_to(&mut transactions);
     let document = json!({
         "transactions": transactions,
@@ -110,28 +106,6 @@ fn show_history(query: &Query<'_>, subject: &Key, what: &HistoryArgs) -> Result 
         summary + "\n" + &list + &next.or(more).unwrap_or_default()
     });
     Ok(())
-}
-
-/// The proven receipts of a page. A part of it may have come from another node.
-fn get_receipts(query: &Query<'_>, history: &History) -> Result<Vec<api::Receipt>> {
-    let (checker, client, mut receipts) = (query.checker, query.client, Vec::new());
-    for detail in &history.transactions {
-        let signed = detail
-            .content
-            .signed()
-            .filter(|one| one.transaction.uses_programs());
-        let Some(id) = signed.map(|one| one.id()) else {
-            continue;
-        };
-        let ask = |other| get_receipt(&checker.asking(&other), &other, &id).ok();
-        let found = get_receipt(checker, client, &id).or_else(|error| match error.kind {
-            client::ErrorKind::NotVerified => Err(error),
-            _ => query.context.others(client).find_map(ask).ok_or(error),
-        })?;
-        let missing = || checker.invalid_answer("a transaction with programs has no receipt");
-        receipts.push(found.ok_or_else(missing)?.0);
-    }
-    Ok(receipts)
 }
 
 fn completeness_text(missing: &[MissingHeights], has_all_sent: Option<bool>) -> String {

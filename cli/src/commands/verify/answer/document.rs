@@ -18,16 +18,12 @@ const QUOTED_FIELDS_MAX: usize = 5;
 
 pub fn parse(text: &str) -> Result<Value> {
     serde_json::from_str::<UniqueFields>(text).map_err(unreadable)?;
-    let mut document: Value = serde_json::from_str(text).map_err(unreadable)?;
-    // `tintype query` puts these under `node_says`. The API's own answers have them at the top level.
-    for name in ["next_nonce", "records", "bytes", "records_root"] {
-        if let Some(value) = document["node_says"].get(name).cloned()
-            && document.get(name).is_none()
-        {
-            document[name] = value;
-        }
-    }
-    Ok(document)
+    serde_json::from_str(text).map_err(unreadable)
+}
+
+/// `value` as it would be read from a file. Parsing can change the last digit of a fraction.
+pub fn as_parsed(value: &Value) -> Result<Value> {
+    serde_json::from_str(&value.to_string()).map_err(unreadable)
 }
 
 pub fn read<T: DeserializeOwned>(document: &Value) -> Result<T> {

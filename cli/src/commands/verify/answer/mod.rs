@@ -7,7 +7,9 @@
 mod advice;
 mod block;
 mod document;
+mod node_words;
 mod state;
+mod transaction;
 
 use crate::{
     failure::{Failure, Result},
@@ -77,9 +79,9 @@ struct CheckedAnswer {
     header: Option<Header>,
     /// The verified fields that the answer is about.
     proven: Value,
-    /// The other verified fields, such as the proof itself.
+    /// The other verified fields, such as the proof itself, and those that the file has in another form.
     evidence: Value,
-    /// The fields that this kind of answer never proves, at any depth.
+    /// The unproven fields that the report names without their path, if the file has them.
     not_proven: &'static [&'static str],
     /// The operations of a transaction.
     operations: Vec<Operation>,
@@ -231,25 +233,27 @@ impl SavedAnswer<'_> {
         let Some((path, mismatch)) = worst.filter(|(_, one)| *one != Mismatch::Unknown) else {
             return Ok(());
         };
-        let path = self
-            .field
-            .map(|field| format!("{field}."))
-            .unwrap_or_default()
-            + &path;
-        let why = format!("its field `{path}` does not match its proof");
-        Err(match mismatch {
-            Mismatch::Rounded => self
-                .invalid(&format!("{why}: the number was rounded or rewritten"))
-                .help(ROUNDED_HELP),
-            _ => self.invalid(&why),
-        })
+        let mut failure = self.differs(&path);
+        if mismatch == Mismatch::Rounded {
+            failure.message += ": the number was rounded or rewritten";
+            failure = failure.help(ROUNDED_HELP);
+        }
+        Err(failure)
+    }
+
+    fn differs(&self, path: &str) -> Failure {
+        let part = self.field.map(|field| format!("{field}."));
+        let part = part.unwrap_or_default();
+        self.invalid(&format!(
+            "its field `{part}{path}` does not match its proof"
+        ))
     }
 }
 
 impl CheckedAnswer {
     fn verified_fields(&self) -> Value {
         let of_any_answer = json!({"verified": true, "node_says": {}});
-        let parts = [&of_any_answer, &self.evidence, &self.proven];
+        let parts = [&of_any_answer, &self.proven, &self.evidence];
         parts
             .into_iter()
             .filter_map(Value::as_object)
@@ -258,15 +262,17 @@ impl CheckedAnswer {
     }
 
     fn unproven_fields(&self, document: &Value) -> Result<Vec<String>> {
-        let is_listed = |path: &str| {
-            self.not_proven
-                .contains(&path.rsplit('.').next().unwrap_or(path))
-        };
-        let further = mismatches(document, &self.verified_fields())?.into_keys();
-        let listed = self.not_proven.iter().map(ToString::to_string);
-        Ok(listed
-            .chain(further.filter(|path| !is_listed(path)))
-            .collect())
+        let mut paths = mismatches(document, &self.verified_fields())?;
+        let mut names = Vec::new();
+        for &name in self.not_proven {
+            let before = paths.len();
+            paths.retain(|path, _| path.rsplit('.').next() != Some(name));
+            if paths.len() < before {
+                names.push(name.to_owned());
+            }
+        }
+        names.extend(paths.into_keys());
+        Ok(names)
     }
 }
 

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     failure::Result,
-    nodes::saved_proof::{AbsentEntry, SavedHeader},
+    nodes::saved_proof::{AbsentEntry, SavedHeader, absence_failure},
     text::operation::key_text,
 };
 use client::{Answer, ProofChecker, WaitingProof, api};
@@ -17,11 +17,11 @@ use ledger::{
     units::Height,
 };
 use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 impl SavedAnswer<'_> {
     pub(super) fn account(&self) -> Result<CheckedAnswer> {
-        let address = read::<api::Account>(self.document)?.account.address;
+        let address = self.answer::<api::Account>()?.account.address;
         self.entry::<api::Account>(&address, format!("account {address}"), |account| {
             json!({
                 "address": address, "balance": account.balance, "nonce": account.nonce,
@@ -31,7 +31,7 @@ impl SavedAnswer<'_> {
     }
 
     pub(super) fn space(&self) -> Result<CheckedAnswer> {
-        let name = read::<api::Space>(self.document)?.space;
+        let name = self.answer::<api::Space>()?.space;
         self.entry::<api::Space>(&name, format!("space {name:?}"), |space| {
             json!({
                 "space": name, "owner": space.owner, "writers": space.writers,
@@ -72,6 +72,15 @@ impl SavedAnswer<'_> {
         self.entry::<api::ChainParameters>(&(), about, |entry| json!({"parameters": entry}))
     }
 
+    /// The API's types require the node's counters, which a saved proof leaves out.
+    fn answer<A: DeserializeOwned>(&self) -> Result<A> {
+        let mut fields: Map<String, Value> = read(self.document)?;
+        for name in ["next_nonce", "records", "bytes"] {
+            fields.entry(name).or_insert(json!(0));
+        }
+        read(&fields.into())
+    }
+
     /// `fields` describes the entry in the proof, with the names that the answer uses.
     fn entry<A: Answer + DeserializeOwned>(
         &self,
@@ -79,7 +88,7 @@ impl SavedAnswer<'_> {
         about: String,
         fields: impl FnOnce(&A::Entry) -> Value,
     ) -> Result<CheckedAnswer> {
-        let answer: A = read(self.document)?;
+        let answer: A = self.answer()?;
         let state = answer.state_proof();
         let found = self
             .checker
@@ -183,7 +192,9 @@ impl SavedAnswer<'_> {
                 )
             }
         };
-        Ok(self.in_state(&state, about, json!({"absent": entry})))
+        let mut checked = self.in_state(&state, about, json!({"absent": entry}));
+        checked.evidence["error"] = absence_failure().document()["error"].take();
+        Ok(checked)
     }
 
     pub(super) fn waiting(&self) -> Result<CheckedAnswer> {

@@ -1,0 +1,100 @@
+//! Reads one transaction, and verifies it and its receipt by their paths in the block.
+
+use crate::{AnswerWithProof, Client, Explained, ProofChecker, Result, paths, proven_receipt};
+use api_types::{
+    InclusionProof, Receipt, TransactionAnswer, TransactionProof, TransactionStatusKind,
+};
+use ledger::{block::Header, hash::TxId};
+
+pub(crate) const NO_RECEIPT: &str = "a transaction with programs has no proof of its receipt";
+const NEEDS_UPDATE: &str = "the node needs an update to release 0.2.0 to prove transactions";
+
+/// A transaction as a node knows it, and what is proven about it.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct FoundTransaction {
+    /// No proof covers its message, its movements and the operation that failed. If `verified`, its
+    /// receipt is the proven one.
+    pub answer: Explained<TransactionAnswer>,
+    /// `None` if it is in no block, or if an answer without a proof was accepted.
+    pub proof: Option<TransactionProof>,
+    /// Whether its block, position, outcome and receipt are proven.
+    pub verified: bool,
+}
+
+/// Requests the transaction whose id starts with these hex digits. Nothing is proven about one that
+/// is in no block.
+///
+/// # Errors
+/// [`ErrorKind::NotVerified`](crate::ErrorKind::NotVerified) if the answer contradicts its proof, or
+/// has none, like that of a node of release 0.1.7.
+pub fn get_transaction(
+    checker: &ProofChecker<'_>,
+    client: &Client,
+    digits: &str,
+) -> Result<FoundTransaction> {
+    let path = paths::transaction(&digits);
+    let found = with_proof(checker, &path, |path| client.get(path))?;
+    let AnswerWithProof { proof, mut answer } = found;
+    let Some(id) = answer.id.filter(|id| id.to_string().starts_with(digits)) else {
+        return Err(checker.invalid_answer("it is for another transaction than requested"));
+    };
+    let content = answer.content.as_ref();
+    if content.is_some_and(|content| !content.belongs_to(&id)) {
+        return Err(checker.invalid_answer("its content belongs to another transaction"));
+    }
+    let signed = content.and_then(|content| content.signed());
+    let uses_programs = signed.is_some_and(|signed| signed.transaction.uses_programs());
+    let mut verified = false;
+    if let Some(proof) = &proof {
+        verified = checker.verify_transaction(id, &answer, proof)?;
+        answer.receipt = receipt_of(checker, id, &proof.inclusion, &proof.header)?;
+        if uses_programs && answer.receipt.is_none() {
+            checker.report_unproven(NO_RECEIPT)?;
+            verified = false;
+        }
+    } else if answer.height.is_some() {
+        checker.report_unproven("it has no proof")?;
+    } else if answer.status == TransactionStatusKind::Committed {
+        return Err(checker.invalid_answer("the status is \"committed\", but there is no block"));
+    } else {
+        answer.receipt = None;
+    }
+    Ok(FoundTransaction {
+        answer,
+        proof,
+        verified,
+    })
+}
+
+/// The receipt in a transaction's proof, if that has a page of receipts.
+pub(crate) fn receipt_of(
+    checker: &ProofChecker<'_>,
+    id: TxId,
+    inclusion: &InclusionProof,
+    header: &Header,
+) -> Result<Option<Receipt>> {
+    let receipt = proven_receipt(id, inclusion, header);
+    if receipt.is_none() && inclusion.receipt_page.is_some() {
+        return Err(checker.invalid_answer("its receipt is not in its block"));
+    }
+    Ok(receipt)
+}
+
+/// Requests `path` with `proof=true`. If the node refuses only that parameter, it needs an update,
+/// and its plain answer is returned only if unverified answers are accepted.
+pub(crate) fn with_proof<T>(
+    checker: &ProofChecker<'_>,
+    path: &str,
+    get: impl Fn(&str) -> Result<T>,
+) -> Result<T> {
+    let separator = if path.contains('?') { '&' } else { '?' };
+    match get(&format!("{path}{separator}proof=true")) {
+        Err(error) if error.code == "bad_request" => {
+            let plain = get(path)?;
+            checker.report_unproven(NEEDS_UPDATE)?;
+            Ok(plain)
+        }
+        answer => answer,
+    }
+}
