@@ -39,7 +39,8 @@ pub fn get_entries<E: Entry>(
     Ok(all)
 }
 
-pub(crate) fn for_each_entry(
+/// Like [`get_entries`], but passes each encoded entry on instead of keeping it.
+pub fn for_each_entry(
     checker: &ProofChecker<'_>,
     client: &Client,
     state_proof: &StateProof,

@@ -47,7 +47,7 @@ impl Command {
                 _ => return None,
             },
             Self::Tx(tx) if !tx.dry_run => match tx.command {
-                TxCommand::Pay(ref pay) if pay.reference_column.is_some() => (
+                TxCommand::Pay(_) => (
                     "results",
                     &[
                         "row",
@@ -62,12 +62,6 @@ impl Command {
                         "reference",
                     ],
                 ),
-                TxCommand::Pay(_) => (
-                    "results",
-                    &[
-                        "row", "to", "amount", "status", "id", "height", "code", "message", "memo",
-                    ],
-                ),
                 TxCommand::Import(_) => (
                     "results",
                     &["row", "key", "status", "id", "height", "code", "message"],
@@ -78,7 +72,16 @@ impl Command {
                 "programs",
                 &["name", "address", "owner", "code_hash", "code_bytes"],
             ),
-            Self::Keys(KeysCommand::List) => ("keys", &["name", "address", "public_key"]),
+            Self::Keys(KeysCommand::List) => (
+                "keys",
+                &[
+                    "name",
+                    "address",
+                    "public_key",
+                    "address_text",
+                    "public_key_text",
+                ],
+            ),
             Self::Remote(RemoteCommand::List) => ("remotes", &["name", "url", "chain_id"]),
             Self::Snapshot(SnapshotCommand::List) => (
                 "snapshots",

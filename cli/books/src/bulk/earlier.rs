@@ -1,16 +1,20 @@
 //! Finds the transactions in which other runs have sent rows, in the histories of the markers.
 
 use super::{Bulk, Group, RowSet, markers::Markers};
-use client::{ProofChecker, Result, api::TransactionDetail, get_joined_history};
-use ledger::{state::entries::Key, transaction::Operation, units::TimestampMs};
+use client::{Result, api::TransactionDetail, get_joined_history};
+use ledger::{
+    state::{Code, entries::Key},
+    transaction::Operation,
+    units::TimestampMs,
+};
 use std::collections::BTreeMap;
 
 /// The most transactions on a page of a history. A group has fewer.
 const PAGE_TRANSACTIONS: usize = 100;
 
 impl Bulk<'_> {
-    /// Gives the rows that were already done their ids and heights, where a node still has those. Like
-    /// the ids of this run, they are its word. Returns the time of the last such transaction.
+    /// Gives the rows that were already done their ids and heights, where a node still has those.
+    /// Returns the time of the last such transaction.
     pub fn find_earlier(&mut self) -> Result<Option<TimestampMs>> {
         if !self.groups.iter().any(lacks_ids) {
             return Ok(None);
@@ -49,7 +53,7 @@ impl Bulk<'_> {
             if rows.count_ones() as usize == count
                 && let Some(group) = self.groups.get_mut(number)
             {
-                group.earlier.push((rows, detail.id, detail.height));
+                group.note_applied(rows, detail.id, detail.height);
             }
             last = Some(detail.time);
         }
@@ -58,7 +62,7 @@ impl Bulk<'_> {
 
     fn history(&self, subject: &Key, before: Option<&str>) -> Result<Vec<TransactionDetail>> {
         let found = self.payer.ask(&|node| {
-            let (checker, others) = (ProofChecker::for_hints(node), self.payer.nodes.clone());
+            let (checker, others) = (self.payer.checker.asking(node), self.payer.nodes.clone());
             get_joined_history((&checker, node), others, subject, before, PAGE_TRANSACTIONS)
         });
         Ok(found?.page.transactions)
@@ -69,13 +73,16 @@ fn lacks_ids(group: &Group) -> bool {
     let own = group
         .sent
         .iter()
-        .filter_map(|(rows, _, height)| height.map(|_| rows));
+        .filter_map(|sent| sent.height.map(|_| &sent.rows));
     let known = own.chain(group.earlier.iter().map(|(rows, ..)| rows));
     known.fold(group.done, |rest, rows| rest & !rows) != 0
 }
 
 /// The group of a transaction of this list, the rows that are done after it, and how many of them it has.
 fn marked(markers: &Markers, detail: &TransactionDetail) -> Option<(usize, RowSet, usize)> {
+    if detail.outcome != Code::Applied {
+        return None;
+    }
     let transaction = detail.content.signed()?.transaction;
     let ([Operation::ActAs { .. }, own @ ..] | own) = transaction.own_operations();
     let [Operation::Put { key, value, .. }, rows @ ..] = own else {

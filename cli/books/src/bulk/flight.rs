@@ -1,17 +1,22 @@
 //! Follows the transactions of a list from the node's acceptance to their blocks.
 //!
-//! They have consecutive nonces, so only the oldest is awaited. A transaction stays in flight for as
-//! long as the node in use says that it is pending, and its rows are not sent again meanwhile. If
-//! nothing advances, the next node is asked, and gets the same bytes if it lacks them.
+//! They have consecutive nonces, so only the oldest is awaited, and its verified block settles all
+//! that it has. A transaction stays in flight for as long as the node in use says that it is pending,
+//! and its rows are not sent again meanwhile. If nothing advances, the next node is asked, and gets
+//! the same bytes if it lacks them.
 
-use super::{Bulk, RETRY_PAUSE, markers::get_account};
+use super::{Bulk, GROUP_ROWS, RETRY_PAUSE, RowSet, markers::get_account};
 use client::{
     Client, Error, ErrorKind, Result,
     api::{TransactionAnswer, TransactionStatusKind},
     bulk::SendWindow,
-    paths,
+    code_text, message_for, paths,
 };
-use ledger::{hash::TxId, units::Nonce};
+use ledger::{
+    hash::TxId,
+    state::Code,
+    units::{Height, Nonce},
+};
 use std::{
     collections::VecDeque,
     time::{Duration, Instant},
@@ -29,9 +34,13 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(8);
 const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// The oldest transaction also gets the time that it needs at this rate between the nodes.
 const SLOW_BYTES_PER_MS: u64 = 80;
+/// A run stops after so many blocks in which its transactions have only failed, since each costs a
+/// fee. It takes 7 to find one bad row in a group.
+const FAILED_BLOCKS_MAX: u32 = 16;
 
 pub(super) struct SentBatch {
     pub group: usize,
+    pub rows: RowSet,
     pub id: TxId,
     pub nonce: Nonce,
     pub encoded: Vec<u8>,
@@ -54,6 +63,8 @@ pub(super) struct Flight {
     pub has_failures: bool,
     /// Whether the last rows have failed. The next are likely to fail, too, and each attempt costs a fee.
     pub expects_failures: bool,
+    /// How many blocks in a row had only failed transactions of this run.
+    failed_blocks: u32,
     /// When a row was last settled, or a transaction was committed for which the rows wait.
     pub advanced_at: Instant,
     /// `None` until the first transaction is sent.
@@ -73,6 +84,7 @@ impl Flight {
             is_draining: false,
             has_failures: false,
             expects_failures: false,
+            failed_blocks: 0,
             advanced_at: now,
             sent_at: None,
             sent_to: String::new(),
@@ -94,9 +106,19 @@ impl Flight {
         self.pending.iter().any(|batch| batch.group == number)
     }
 
-    pub const fn note_failure(&mut self) {
+    const fn note_failure(&mut self) {
         self.has_failures = true;
         self.expects_failures = true;
+    }
+
+    /// Notes that a node says it has refused or dropped a transaction. That settles no row, since
+    /// the node may have passed it on. Returns the error after which another node is asked.
+    pub fn note_refusal(&mut self, node: &Client, answer: &TransactionAnswer) -> Error {
+        let code = answer.code.as_deref().unwrap_or("timeout");
+        if code == "insufficient_for_fee" {
+            self.note_failure();
+        }
+        trouble(node, code, &answer.message)
     }
 }
 
@@ -117,7 +139,7 @@ impl Bulk<'_> {
                 Err(error) if error.code == "not_found" && seconds == 0 => break,
                 Err(error) if error.code == "not_found" => {
                     if flight.sent_to != node.url() {
-                        return self.resubmit(node, flight);
+                        return Self::resubmit(node, flight);
                     }
                     flight.pending.clear();
                     return Err(trouble(node, "not_found", &error.message));
@@ -130,15 +152,12 @@ impl Bulk<'_> {
                 }
                 break;
             }
-            let Some(batch) = flight.pending.pop_front() else {
-                break;
-            };
-            match answer.height {
-                Some(_) => committed_bytes += batch.bytes(),
+            let Some(height) = answer.height else {
                 // The later ones may wait for its nonce for ever.
-                None => flight.pending.clear(),
-            }
-            self.note_outcome(node, flight, &batch, &answer)?;
+                flight.pending.clear();
+                return Err(flight.note_refusal(node, &answer));
+            };
+            committed_bytes += self.settle_block(node, flight, id, height)?;
             seconds = 0;
         }
         flight.window.record(committed_bytes, Instant::now());
@@ -176,68 +195,67 @@ impl Bulk<'_> {
         Ok(())
     }
 
-    /// Notes a node's answer about a transaction that is not pending.
-    ///
-    /// # Errors
-    /// If the transaction was refused or dropped, and no row is to blame.
-    pub(super) fn note_outcome(
+    /// Settles the transactions in the block that a node has named for `oldest`. Returns their bytes.
+    fn settle_block(
         &mut self,
         node: &Client,
         flight: &mut Flight,
-        batch: &SentBatch,
-        answer: &TransactionAnswer,
-    ) -> Result {
-        self.settle(batch.group, &batch.id, answer);
-        if answer.status == TransactionStatusKind::Committed {
-            flight.expects_failures = flight.has_failures;
-            return Ok(());
-        }
-        flight.is_draining = true;
-        match (answer.status, answer.code.as_deref()) {
-            (_, Some(code)) if is_lost_race(code) => {}
-            (TransactionStatusKind::Failed, Some(code))
-                if answer.height.is_some() || code == "insufficient_for_fee" =>
-            {
-                flight.note_failure();
+        oldest: TxId,
+        height: Height,
+    ) -> Result<u64> {
+        let outcomes = self.outcomes_at(node, height).and_then(|outcomes| {
+            if outcomes.contains_key(&oldest) {
+                return Ok(outcomes);
             }
-            _ if flight.has_failures => {}
-            (_, code) => return Err(trouble(node, code.unwrap_or("timeout"), &answer.message)),
-        }
-        Ok(())
-    }
-
-    /// Finds out what became of the transactions of a group that are no longer followed.
-    pub(super) fn look_up_earlier(&mut self, node: &Client, number: usize) {
-        for (_, id, _) in self.groups[number]
-            .sent
-            .clone()
-            .into_iter()
-            .filter(|(.., height)| height.is_none())
-        {
-            if let Ok(answer) = node.get(&format!("{}?wait=0", paths::transaction(&id))) {
-                self.settle(number, &id, &answer);
-            }
-        }
-    }
-
-    fn settle(&mut self, number: usize, id: &TxId, answer: &TransactionAnswer) {
-        let group = &mut self.groups[number];
-        group.sent.retain_mut(|(rows, other, height)| {
-            let is_its = other == id && answer.id == Some(*id);
-            if is_its && answer.status == TransactionStatusKind::Committed {
-                (*height, group.done) = (answer.height, group.done | *rows);
-            }
-            !is_its || answer.status != TransactionStatusKind::Failed
+            let why = format!("block {height} lacks the transaction {oldest}");
+            Err(self.payer.checker.asking(node).invalid_answer(&why))
         });
+        // That counts as no answer. The markers and references will show what has applied.
+        let outcomes = outcomes.map_err(|error| {
+            flight.pending.clear();
+            Error::new(ErrorKind::Unreachable, "unverified", error.message)
+        })?;
+        let (mut bytes, mut failure) = (0, None);
+        flight.failed_blocks += 1;
+        while let Some(&code) = flight
+            .pending
+            .front()
+            .and_then(|batch| outcomes.get(&batch.id))
+            && let Some(batch) = flight.pending.pop_front()
+        {
+            bytes += batch.bytes();
+            let (group, count) = (&mut self.groups[batch.group], batch.rows.count_ones());
+            if code == Code::Applied {
+                group.note_applied(batch.rows, batch.id, height);
+                group.rows_max = group.rows_max.map(|max| max.saturating_mul(2));
+                flight.expects_failures = flight.has_failures;
+                flight.failed_blocks = 0;
+                continue;
+            }
+            group.sent.retain(|sent| sent.id != batch.id);
+            flight.is_draining = true;
+            // Another transaction has written the marker or applied the reference first.
+            if matches!(code, Code::VersionMismatch | Code::AlreadyApproved) {
+                self.own_nonce = None;
+                flight.failed_blocks = 0;
+                continue;
+            }
+            flight.note_failure();
+            failure = Some(code);
+            group.rows_max = Some(count.div_ceil(2));
+            if count == 1 {
+                let index = batch.group * GROUP_ROWS + batch.rows.trailing_zeros() as usize;
+                self.fail_row(index, &code_text(code), &message_for(code));
+            }
+        }
+        match failure {
+            Some(code) if flight.failed_blocks >= FAILED_BLOCKS_MAX => {
+                let message = format!("one row after the other fails: {}", message_for(code));
+                Err(Error::new(ErrorKind::Refused, code_text(code), message))
+            }
+            _ => Ok(bytes),
+        }
     }
-}
-
-/// Whether another transaction has written the marker or applied the reference first.
-pub(super) fn is_lost_race(code: &str) -> bool {
-    matches!(
-        code,
-        "version_mismatch" | "already_approved" | "reference_used"
-    )
 }
 
 /// An error after which another node is asked.

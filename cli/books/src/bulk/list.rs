@@ -3,7 +3,8 @@
 //! The hash covers what the rows mean, and not how they were saved: neither the form of the file, of
 //! an address or of a number, nor the order of the columns.
 
-use crate::rows::{Cell, Row, RowFile, RowPlace};
+use super::{RowSet, same_rows::Fingerprint};
+use crate::rows::{Cell, Row, RowFile, RowPlace, invalid};
 use client::{Error, Result};
 use ledger::{
     codec,
@@ -44,6 +45,22 @@ pub(super) struct ListReading {
     /// The column whose texts are sent as references.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reference_column: Option<String>,
+    /// Whether the user has said that the column `reference` has only memos.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ignores_references: bool,
+    /// What the user has said about the amounts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub scale: Option<AmountScale>,
+}
+
+/// What the numbers in a list mean.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum AmountScale {
+    /// They are in the chain's unit.
+    Unit,
+    /// They are the integers that the ledger stores.
+    Raw,
 }
 
 /// What a list does with the references of its rows.
@@ -56,6 +73,7 @@ pub(super) enum ReferenceUse {
     Checked,
     /// The same, unless the transaction with that reference has paid only other accounts.
     CheckedByRecipient,
+    /// Each row with a reference is a transaction of its own, which records it.
     Sent,
 }
 
@@ -69,6 +87,14 @@ pub struct RowList {
     pub(super) in_hex: u64,
     pub(super) reading: Option<ListReading>,
     pub(super) references: ReferenceUse,
+    /// How many rows record a reference, and so need no marker.
+    pub(super) referenced: usize,
+    /// Whether the user has named the column of references, and so vouches for what it means.
+    pub(super) has_named_references: bool,
+    /// `None` for an import.
+    pub(super) fingerprint: Option<Fingerprint>,
+    /// Why the list must not be begun. An earlier release may have begun it all the same.
+    pub(super) objection: Option<Error>,
     /// The columns that have no effect.
     pub(super) ignored: Vec<String>,
     pub(super) memo_columns: Vec<String>,
@@ -80,6 +106,8 @@ pub(super) struct ListRow {
     pub operation: Operation,
     pub memo: Option<Operation>,
     pub reference: Option<String>,
+    /// Whether the recipient is in hex that none of the user's keys and names confirms.
+    pub is_unchecked: bool,
 }
 
 impl ListRow {
@@ -132,15 +160,17 @@ impl KnownAccounts {
 
 impl RowList {
     /// Reads records. Each value is the cell of `value_column`, or else the row as a JSON object.
-    /// `check` can refuse a key or a value.
+    /// `check` can refuse a key or a value. Without `keeps_totals`, a new list may have no row of totals.
     pub fn records(
         path: &Path,
         space: &str,
         (key_column, value_column): (&str, Option<&str>),
+        keeps_totals: bool,
         check: &dyn Fn(&Operation) -> Result,
     ) -> Result<Self> {
         let columns = Vec::from_iter(std::iter::once(key_column).chain(value_column));
-        Self::read(
+        let mut objection = None;
+        let list = Self::read(
             &RowFile::open(path, &columns)?,
             Some(space),
             &mut |row, digest| {
@@ -149,6 +179,15 @@ impl RowList {
                     return Err(row
                         .invalid(format_args!("the key {key:?} has spaces around it"))
                         .help("remove them"));
+                }
+                if let Some(name) = row.total_name(key_column).filter(|_| !keeps_totals) {
+                    objection.get_or_insert_with(|| {
+                        let (file, place) = (recovery::input::name(path), row.place);
+                        invalid(format_args!(
+                            "{file}: {place}: {name:?} looks like a row of totals, not a record"
+                        ))
+                        .help("delete the line, or give --keep-totals if it is a record")
+                    });
                 }
                 digest.update(codec::encode(key));
                 let value = match value_column {
@@ -172,9 +211,11 @@ impl RowList {
                     operation,
                     memo: None,
                     reference: None,
+                    is_unchecked: false,
                 })
             },
-        )
+        )?;
+        Ok(Self { objection, ..list })
     }
 
     pub(super) fn read(
@@ -204,6 +245,10 @@ impl RowList {
             in_hex: 0,
             reading: None,
             references: ReferenceUse::Absent,
+            referenced: 0,
+            has_named_references: false,
+            fingerprint: None,
+            objection: None,
             ignored: Vec::new(),
             memo_columns: Vec::new(),
             warnings: Vec::new(),
@@ -212,6 +257,18 @@ impl RowList {
 
     pub(super) const fn len(&self) -> usize {
         self.count
+    }
+
+    /// The rows of a group that record a reference. The group's marker has the others.
+    pub(super) fn referenced_in(&self, group: &[ListRow]) -> RowSet {
+        if self.references != ReferenceUse::Sent {
+            return 0;
+        }
+        let rows = group
+            .iter()
+            .enumerate()
+            .filter(|(_, row)| row.reference.is_some());
+        rows.fold(0, |all, (at, _)| all | 1 << at)
     }
 
     pub(super) fn rows(&self) -> Result<impl Iterator<Item = Result<(RowPlace, ListRow)>> + use<>> {

@@ -2,7 +2,7 @@
 //!
 //! | key | value |
 //! |---|---|
-//! | `list/LABEL` | JSON with the number of `rows`, their `hash`, and for payments their `reading` |
+//! | `list/LABEL` | JSON with the number of `rows`, their `hash`, and for payments their `reading` and `fingerprint` |
 //! | `rows/GROUP/LABEL` | 16 hex digits, with bit N set if row N of the group is done |
 //!
 //! They are in a space that the account owns, so nobody else can write or delete one. Its name
@@ -10,7 +10,9 @@
 //! and is found among all spaces. Such a space is created with the nonce of the state that lacked it, so an
 //! account never gets two.
 
-use super::{Bulk, Payer, RowList, RowSet, list::ListReading, payments::PaymentRules};
+use super::{
+    Bulk, Payer, RowList, RowSet, list::ListReading, payments::PaymentRules, same_rows::Fingerprint,
+};
 use crate::rows::RowFile;
 use client::{
     Client, Error, ErrorKind, Options, ProofChecker, Result, Sender, api, get_entries, paths,
@@ -50,16 +52,19 @@ impl fmt::Display for Label {
     }
 }
 
-#[derive(PartialEq, Eq, Serialize, Deserialize)]
-struct ListMarker {
-    rows: usize,
-    hash: Hash,
+#[derive(Serialize, Deserialize)]
+pub(super) struct ListMarker {
+    pub rows: usize,
+    pub hash: Hash,
     #[serde(skip_serializing_if = "Option::is_none")]
-    reading: Option<ListReading>,
+    pub reading: Option<ListReading>,
+    /// Releases up to 0.1.7 wrote none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fingerprint: Option<Fingerprint>,
 }
 
 impl ListMarker {
-    fn sends_references(&self) -> bool {
+    pub fn sends_references(&self) -> bool {
         self.reading
             .as_ref()
             .is_some_and(|reading| reading.reference_column.is_some())
@@ -72,10 +77,8 @@ impl ListMarker {
         };
         if own.sends_references() && !self.sends_references() {
             return used(
-                format!(
-                    "the label {label} belongs to a list that was begun without --reference-column"
-                ),
-                "finish that list without the option; under a new label, its rows are paid again",
+                format!("the label {label} belongs to a list that records no references"),
+                "finish that list without --reference-column; under a new label, its rows are paid again",
             );
         }
         if (self.rows, self.hash) != (own.rows, own.hash) {
@@ -89,6 +92,15 @@ impl ListMarker {
         }
         let given = own.reading.clone().unwrap_or_default().columns;
         let mut begun = self.reading.iter().flat_map(|reading| &reading.columns);
+        // With another memo, a row that is paid would not match its reference.
+        if self.sends_references() && given.len() > begun.clone().count() {
+            return used(
+                format!(
+                    "the label {label} belongs to a list that records references, and was begun without these memos"
+                ),
+                "use the original file and options to finish that list",
+            );
+        }
         match begun.find(|(_, hash)| !given.values().any(|other| other == *hash)) {
             None => Ok(()),
             Some((name, _)) if given.contains_key(name) => used(
@@ -110,7 +122,7 @@ impl ListMarker {
 #[derive(Clone, Debug)]
 pub(super) struct Markers {
     pub space: String,
-    label: Label,
+    pub label: Label,
 }
 
 /// What the chain has of a label.
@@ -119,6 +131,8 @@ pub(super) struct Claim {
     /// The operations that make the label this list's, each for a transaction of its own.
     pub missing: Vec<Operation>,
     pub begun_at: Option<Height>,
+    /// The signer's account, from before the label was looked up.
+    pub signer: api::Account,
     /// For a space with a random name: the signer's nonce in the state that lacks one.
     nonce: Option<Nonce>,
 }
@@ -128,9 +142,14 @@ impl Markers {
         format!("rows/{group}/{}", self.label)
     }
 
-    /// The rows of a group that are done, and the version of its marker.
-    pub fn read(&self, checker: &ProofChecker<'_>, group: usize) -> Result<(RowSet, Version)> {
-        let Some(record) = self.record(checker, &self.key(group))? else {
+    /// The rows of a group that are done, and the version of its marker, at a height or the latest one.
+    pub fn read(
+        &self,
+        checker: &ProofChecker<'_>,
+        group: usize,
+        height: Option<Height>,
+    ) -> Result<(RowSet, Version)> {
+        let Some(record) = self.record(checker, &self.key(group), height)? else {
             return Ok((0, Version(0)));
         };
         let done = record
@@ -156,8 +175,14 @@ impl Markers {
         }
     }
 
-    fn record(&self, checker: &ProofChecker<'_>, key: &str) -> Result<Option<api::SpaceRecord>> {
-        let path = paths::record(&self.space, key) + "?proof=true";
+    fn record(
+        &self,
+        checker: &ProofChecker<'_>,
+        key: &str,
+        height: Option<Height>,
+    ) -> Result<Option<api::SpaceRecord>> {
+        let path =
+            paths::record(&self.space, key) + &paths::query(height.map(|at| at.0), &["proof=true"]);
         let found = checker.get_verified::<api::Record>(&path, &(self.space.clone(), key.into()));
         Ok(if_exists(found)?.map(|answer| answer.record))
     }
@@ -216,6 +241,7 @@ impl Bulk<'_> {
             rows: self.list.len(),
             hash: self.list.hash,
             reading: self.list.reading.clone(),
+            fingerprint: self.list.fingerprint.clone(),
         };
         let create = writers.is_none().then(|| Operation::CreateSpace {
             space: markers.space.clone(),
@@ -223,7 +249,7 @@ impl Bulk<'_> {
         });
         let mut missing = Vec::from_iter(create);
         let found = writers
-            .map(|_| markers.record(&checker, &key))
+            .map(|_| markers.record(&checker, &key, None))
             .transpose()?
             .flatten();
         let begun_at = found.as_ref().map(|record| record.written_at);
@@ -244,6 +270,7 @@ impl Bulk<'_> {
             markers,
             missing,
             begun_at,
+            signer,
             nonce,
         })
     }
@@ -254,6 +281,8 @@ impl Bulk<'_> {
             let node = self.payer.node();
             let claim = self.find_claim(&node)?;
             let Some(next) = claim.missing.first() else {
+                // Another label may have been claimed for the same rows since the check.
+                self.refuse_same_rows(&node, &claim)?;
                 return Ok(claim.markers);
             };
             let options = Options {
@@ -276,6 +305,7 @@ impl Bulk<'_> {
                 },
                 _ => error,
             })?;
+            self.own_nonce = self.own_nonce.map(|nonce| Nonce(nonce.0 + 1));
         }
     }
 
@@ -320,7 +350,7 @@ impl Payer<'_> {
             space,
             label: label.clone(),
         };
-        let record = markers.record(&checker, &format!("list/{label}"))?;
+        let record = markers.record(&checker, &format!("list/{label}"), None)?;
         Ok(record.and_then(|record| serde_json::from_str(&record.value?).ok()))
     }
 

@@ -7,33 +7,43 @@
 //! safe to send a row again without knowing what became of the last attempt.
 //!
 //! Groups do not depend on the chain's limits. With lower limits, a group takes more transactions.
-//! A list that is sent with references needs no markers for its groups (`references`).
+//! A row that records a reference needs no marker (`references`).
+//!
+//! # Trust
+//! A row is done, or has failed, only if a verified block or a proven state shows it (`evidence`,
+//! `funds`). What a node says about a transaction only decides what is asked or sent next.
 //!
 //! # Cost
 //! The parsed rows are in a temporary file. Memory has 8 bytes for each row while the list is checked.
 
 mod batch;
 mod earlier;
+mod evidence;
 mod flight;
+mod funds;
 mod list;
 mod markers;
 mod payments;
 mod plan;
+mod recipients;
 mod references;
+mod same_rows;
 mod send;
 mod targets;
 
-pub use list::{KnownAccounts, RowList};
+pub use list::{AmountScale, KnownAccounts, RowList};
 pub use markers::Label;
 pub use payments::PaymentRules;
 pub use plan::Summary;
+pub use recipients::NEW_ADDRESS_CODE;
+pub use same_rows::SAME_ROWS_CODE;
 
 use client::{Client, Error, ErrorKind, ProofChecker, Result};
 use ledger::{
     hash::{Address, ChainId, TxId},
     keys::SecretKey,
     transaction::Operation,
-    units::{Amount, Height},
+    units::{Amount, Height, Nonce},
 };
 use serde::Serialize;
 use std::{
@@ -62,6 +72,7 @@ pub struct Payer<'a> {
     pub nodes: Vec<Client>,
     /// The index of the node in use, modulo the number of nodes.
     pub current: Cell<usize>,
+    /// It must have a root of trust.
     pub checker: &'a ProofChecker<'a>,
     /// How long to go on without progress.
     pub patience: Duration,
@@ -106,23 +117,48 @@ impl Payer<'_> {
     }
 }
 
+/// What the user has confirmed about a list of payments.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ListConsent {
+    /// To pay rows that another label has, too.
+    pub again: bool,
+    /// To pay addresses in hex that have no account.
+    pub new_address: bool,
+}
+
 /// A list on its way into a chain.
 pub struct Bulk<'a> {
     payer: Payer<'a>,
     list: RowList,
     label: Label,
+    consent: ListConsent,
     groups: Vec<Group>,
+    /// The signer's next nonce, for as long as only this run has used any since the list was checked.
+    own_nonce: Option<Nonce>,
     /// The messages about failed rows, by their index.
     messages: BTreeMap<usize, String>,
     has_missing_transactions: bool,
 }
 
+/// A transaction that this run has signed.
+#[derive(Clone, Copy, Debug)]
+struct SentRows {
+    rows: RowSet,
+    id: TxId,
+    nonce: Nonce,
+    last_valid: Height,
+    /// Set once it is proven to have applied.
+    height: Option<Height>,
+}
+
 #[derive(Clone, Debug, Default)]
 struct Group {
-    /// As the chain says, whoever has sent them.
+    /// As the chain proves, whoever has sent them.
     done: RowSet,
-    /// What this run has sent, and is not known to have failed. The height is there once it applied.
-    sent: Vec<(RowSet, TxId, Option<Height>)>,
+    /// Without the transactions that are proven never to apply.
+    sent: Vec<SentRows>,
+    /// The most rows in a transaction, after one has failed. Its block does not say which row is to blame.
+    rows_max: Option<u32>,
     /// What other runs have sent, as far as it was found.
     earlier: Vec<(RowSet, TxId, Height)>,
     failed: Vec<(RowSet, String)>,
@@ -138,10 +174,24 @@ impl Group {
         !(self.done | self.failed()) & ((1 << count) - 1)
     }
 
+    /// Whether a transaction of this run has no proven result yet.
+    fn is_undecided(&self) -> bool {
+        self.sent.iter().any(|sent| sent.height.is_none())
+    }
+
+    /// Notes the proof that a transaction of any run has applied these rows.
+    fn note_applied(&mut self, rows: RowSet, id: TxId, height: Height) {
+        self.done |= rows;
+        match self.sent.iter_mut().find(|sent| sent.id == id) {
+            Some(own) => own.height = Some(height),
+            None => self.earlier.push((rows, id, height)),
+        }
+    }
+
     fn status(&self, row: RowSet) -> (RowStatus, Option<(TxId, Option<Height>)>) {
-        let sent = self.sent.iter().filter(|(rows, ..)| rows & row != 0);
+        let sent = self.sent.iter().filter(|sent| sent.rows & row != 0);
         let sent = sent
-            .map(|(_, id, height)| (*id, *height))
+            .map(|sent| (sent.id, sent.height))
             .max_by_key(|(_, height)| *height);
         match (self.done & row != 0, sent) {
             (_, Some((_, Some(_)))) => (RowStatus::Done, sent),
@@ -210,12 +260,14 @@ pub struct RowCounts {
 }
 
 impl<'a> Bulk<'a> {
-    pub fn new(payer: Payer<'a>, list: RowList, label: Label) -> Self {
+    pub fn new(payer: Payer<'a>, list: RowList, label: Label, consent: ListConsent) -> Self {
         Self {
             groups: vec![Group::default(); list.len().div_ceil(GROUP_ROWS)],
             payer,
             list,
             label,
+            consent,
+            own_nonce: None,
             messages: BTreeMap::new(),
             has_missing_transactions: false,
         }

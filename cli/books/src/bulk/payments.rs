@@ -1,6 +1,9 @@
 //! Reads a list of payments as a whole: its amounts, its payer, its memos, and what it ignores.
 
-use super::list::{KnownAccounts, ListReading, ListRow, ReferenceUse, RowList};
+use super::{
+    list::{AmountScale, KnownAccounts, ListReading, ListRow, ReferenceUse, RowList},
+    same_rows::FingerprintBuilder,
+};
 use crate::rows::{AmountColumn, CURRENCY_COLUMNS, Row, RowFile, RowPlace, is_named};
 use client::Result;
 use ledger::{
@@ -15,7 +18,7 @@ use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 
 const PAYER_COLUMNS: [&str; 3] = ["from", "payer", "sender"];
-/// The first of these that a row has filled is its memo.
+/// The first of these that a row has filled is its memo, unless it is sent as a reference.
 const MEMO_COLUMNS: [&str; 2] = ["memo", "reference"];
 /// Each object in JSON can bring new columns.
 const COLUMNS_MAX: usize = 1_000;
@@ -24,8 +27,8 @@ const REFERENCES_MAX: usize = 1_000_000;
 /// Each name of a program takes a request.
 const PROGRAMS_MAX: usize = 1_000;
 
-const ONLY_A_MEMO: &str = "the column `reference` serves only as a memo: the label keeps these rows from being paid twice, \
-    but --reference and `tintype query reference` do not know them; to change that, begin future lists with --reference-column reference";
+const ONLY_A_MEMO: &str = "if the column does not identify a payment, as with an employee's number, give --memo-column reference; \
+    if another column does, name it with --reference-column";
 
 #[derive(Default)]
 struct MemoColumn<'a> {
@@ -50,8 +53,8 @@ pub struct PaymentRules<'a> {
     pub payer: Address,
     /// That of the chain.
     pub unit: Option<&'a Unit>,
-    /// Whether the user has said that all amounts are in that unit.
-    pub is_in_unit: bool,
+    /// What the user has said about the amounts.
+    pub scale: Option<AmountScale>,
     /// Whether the user has said that no other cell belongs to an amount.
     pub trusts_columns: bool,
     pub memo_column: Option<&'a str>,
@@ -65,7 +68,7 @@ pub struct PaymentRules<'a> {
 impl PaymentRules<'_> {
     /// Reads each row by itself, and only its columns `to` and `amount`.
     pub(super) fn read_as_released(&self, file: &RowFile<'_>) -> Result<RowList> {
-        self.read_with(file, &|_| false, &mut |row, _| {
+        self.read_with(file, &[], &|_| false, &mut |row, _| {
             Ok(PaymentCells {
                 amount: Amount(row.amount("amount")?),
                 memo: None,
@@ -76,17 +79,30 @@ impl PaymentRules<'_> {
 
     /// A list that was begun keeps its meaning if the chain gets its unit or memos between two runs.
     pub(super) fn read(&self, file: &RowFile<'_>, begun: Option<&ListReading>) -> Result<RowList> {
+        let scale = self.scale.or_else(|| begun?.scale);
+        let is_in_unit = scale == Some(AmountScale::Unit);
         let unit = self
             .unit
-            .filter(|_| self.is_in_unit || begun.is_none_or(|it| it.has_unit));
-        let mut amounts = AmountColumn::of(file, "amount", unit, self.is_in_unit)?;
-        // The marker's hash has settled the amounts of a list that was begun.
-        if self.trusts_columns || begun.is_some() {
+            .filter(|_| is_in_unit || begun.is_none_or(|it| it.has_unit));
+        let mut amounts = AmountColumn::of(file, "amount", unit, is_in_unit)?;
+        if scale == Some(AmountScale::Raw) {
+            amounts.read_raw();
+        }
+        if self.trusts_columns {
             amounts.trust_columns();
         }
-        let reference_column = self
-            .reference_column
-            .or_else(|| begun?.reference_column.as_deref());
+        // The marker's hash has settled the amounts of a list that was begun.
+        if begun.is_some() {
+            amounts.trust_earlier_reading();
+        }
+        let is_only_memo = self
+            .memo_column
+            .is_some_and(|name| is_named(name, "reference"));
+        let ignores_references = begun.map_or(is_only_memo, |it| it.ignores_references);
+        let reference_column = self.reference_column.or(match begun {
+            Some(begun) => begun.reference_column.as_deref(),
+            None => (self.sends_memos && !is_only_memo).then_some("reference"),
+        });
         let is_reference =
             |name: &str| reference_column.is_some_and(|column| is_named(name, column));
         let sends_memos = self.sends_memos && begun.is_none_or(|it| it.sends_memos);
@@ -108,13 +124,20 @@ impl PaymentRules<'_> {
         };
         let mut seen = BTreeMap::new();
         let mut has_references = false;
-        let mut list = self.read_with(file, &is_used, &mut |row, digest| {
+        let texts = MEMO_COLUMNS
+            .into_iter()
+            .chain(self.memo_column)
+            .chain(reference_column);
+        let texts = Vec::from_iter(texts);
+        let mut list = self.read_with(file, &texts, &is_used, &mut |row, digest| {
             self.check_payer(row)?;
             let reference = if let Some(column) = reference_column {
                 let text = self.reference(row, column, &mut seen)?;
-                // With the usual hash, an earlier release would find no markers and pay again.
-                digest.update(codec::encode(text));
-                Some(text)
+                if let Some(text) = text {
+                    // With the usual hash, an earlier release would find no markers and pay again.
+                    digest.update(codec::encode(text));
+                }
+                text
             } else {
                 let text = row.text("reference").unwrap_or_default().trim();
                 (1..=reference::REFERENCE_BYTES_MAX)
@@ -131,9 +154,14 @@ impl PaymentRules<'_> {
         list.warnings.extend(amounts.warnings()?);
         let checks_references = begun.is_none_or(|it| it.checks_references);
         let compares_recipients = begun.is_none_or(|it| it.compares_recipients);
+        let reference_column = reference_column.filter(|_| has_references);
+        list.referenced = seen.len();
+        list.has_named_references = self.reference_column.is_some();
         list.references = match reference_column {
             Some(_) => ReferenceUse::Sent,
-            None if !has_references || !self.sends_memos => ReferenceUse::Absent,
+            None if !has_references || ignores_references || !self.sends_memos => {
+                ReferenceUse::Absent
+            }
             None if checks_references && compares_recipients => ReferenceUse::CheckedByRecipient,
             None if checks_references => ReferenceUse::Checked,
             None => ReferenceUse::Reported,
@@ -152,10 +180,6 @@ impl PaymentRules<'_> {
             list.warnings.push(
                 "the memos are not sent: only a list that begins under protocol 11 has them".into(),
             );
-        } else if columns.contains_key("reference")
-            && self.memo_column.or(reference_column).is_none()
-        {
-            list.warnings.push(ONLY_A_MEMO.into());
         }
         list.reading = Some(ListReading {
             has_unit: unit.is_some(),
@@ -164,18 +188,23 @@ impl PaymentRules<'_> {
             checks_references,
             compares_recipients,
             reference_column: reference_column.map(str::to_owned),
+            ignores_references,
+            scale,
         });
         Ok(list)
     }
 
+    /// `texts` are the columns that tell equal payments apart.
     fn read_with(
         &self,
         file: &RowFile<'_>,
+        texts: &[&str],
         is_used: &dyn Fn(&str) -> bool,
         rest: &mut impl FnMut(&Row<'_>, &mut Sha256) -> Result<PaymentCells>,
     ) -> Result<RowList> {
         let (mut in_hex, mut columns) = (0, Vec::<String>::new());
         let mut programs = BTreeMap::new();
+        let mut fingerprint = FingerprintBuilder::new(texts);
         let mut list = RowList::read(file, None, &mut |row, digest| {
             let (to, is_hex) = self.recipient(row, &mut programs)?;
             let PaymentCells {
@@ -195,12 +224,15 @@ impl PaymentRules<'_> {
             }
             in_hex += u64::from(is_hex);
             digest.update(codec::encode(&(to, amount)));
+            fingerprint.add(row, to, amount);
             Ok(ListRow {
                 operation: Operation::Transfer { to, amount },
                 memo,
                 reference,
+                is_unchecked: is_hex,
             })
         })?;
+        list.fingerprint = Some(fingerprint.finish());
         columns.retain(|name| !(is_used(name) || is_named(name, "to") || is_named(name, "amount")));
         (list.in_hex, list.ignored) = (in_hex, columns);
         Ok(list)
@@ -243,11 +275,20 @@ impl PaymentRules<'_> {
         row: &'r Row<'_>,
         column: &str,
         seen: &mut BTreeMap<[u8; 32], RowPlace>,
-    ) -> Result<&'r str> {
-        let help = "with --reference-column, each row needs a reference of its own";
-        let text = row.filled(column)?;
-        let operation =
-            reference::operation(text).map_err(|why| row.wrong_cell(column, &why.to_string()))?;
+    ) -> Result<Option<&'r str>> {
+        let (text, help) = if self.reference_column.is_some() {
+            (
+                row.filled(column)?,
+                "with --reference-column, each row needs a reference of its own",
+            )
+        } else {
+            (row.text(column)?.trim(), ONLY_A_MEMO)
+        };
+        if text.is_empty() {
+            return Ok(None);
+        }
+        let operation = reference::operation(text)
+            .map_err(|why| row.wrong_cell(column, &why.to_string()).help(help))?;
         (self.check)(&operation).map_err(|error| row.invalid(error))?;
         if let Some(first) = seen.insert(Sha256::digest(text).into(), row.place) {
             return Err(row
@@ -259,7 +300,7 @@ impl PaymentRules<'_> {
                 .invalid(format_args!("a list may have {REFERENCES_MAX} references"))
                 .help("split the file"));
         }
-        Ok(text)
+        Ok(Some(text))
     }
 
     fn check_payer(&self, row: &Row<'_>) -> Result {

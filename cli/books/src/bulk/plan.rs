@@ -3,20 +3,14 @@
 use super::{
     Bulk, GROUP_ROWS, RowSet,
     batch::{Batch, FRAME_BYTES, SLOW_LINK_BYTES, bytes_of, frame_bytes},
-    list::{ListRow, ReferenceUse},
-    markers::{Markers, get_account, get_space},
-    targets::Targets,
+    markers::{Claim, Markers, get_account, get_space},
+    targets::{Targets, place_of},
 };
 use crate::rows::{RowPlace, invalid};
 use client::{Client, Error, ErrorKind, Prices, Result, get_prices};
 use ledger::{
     codec,
-    hash::Address,
-    keys::PublicKey,
-    state::{
-        entries::{Key, Record},
-        tree::Place,
-    },
+    state::{entries::Record, tree::Place},
     transaction::Operation,
     units::{Amount, Version},
 };
@@ -80,19 +74,12 @@ impl Summary {
     }
 }
 
-fn place_of(operation: &Operation) -> Place {
-    match operation.clone() {
-        Operation::Transfer { to, .. } => Key::Account(to).place(),
-        Operation::Put { space, key, .. } => Key::Record { space, key }.place(),
-        _ => Place::default(),
-    }
-}
-
 impl Bulk<'_> {
     /// Finds out which rows are done, and checks the others. Sends nothing.
     ///
     /// # Errors
-    /// `label_used`, a row that the chain cannot take, or a space that the payer cannot write to.
+    /// `label_used`, a row that the chain cannot take, a space that the payer cannot write to, or a
+    /// new list that looks like a slip.
     pub fn check(&mut self) -> Result<Summary> {
         self.retrying(|bulk| {
             let node = bulk.payer.node();
@@ -102,11 +89,8 @@ impl Bulk<'_> {
                 .account
                 .balance;
             let claim = bulk.find_claim(&node)?;
-            if claim.missing.is_empty() && bulk.list.references != ReferenceUse::Sent {
-                for (number, group) in bulk.groups.iter_mut().enumerate() {
-                    group.done |= claim.markers.read(&checker, number)?.0;
-                }
-            }
+            bulk.own_nonce = Some(claim.signer.account.nonce);
+            let warnings = bulk.find_done_rows(&node, &claim)?;
             let mut summary = Summary {
                 balance,
                 is_import: bulk.list.space.is_some(),
@@ -117,7 +101,7 @@ impl Bulk<'_> {
                 begun_at: claim.begun_at,
                 ..Summary::default()
             };
-            summary.warnings.extend(bulk.check_references(&node)?);
+            summary.warnings.extend(warnings);
             let prices = get_prices(&checker, &node)?;
             let targets = bulk.add_rows(&mut summary, &prices, &claim.markers)?;
             let sends_rows = summary.transactions > 0;
@@ -128,6 +112,31 @@ impl Bulk<'_> {
             bulk.add_entries(&mut summary, &prices, &node, targets)?;
             Ok(summary)
         })
+    }
+
+    /// Also refuses a new list that another one may have paid. Returns warnings.
+    fn find_done_rows(&mut self, node: &Client, claim: &Claim) -> Result<Vec<String>> {
+        let is_new = claim.begun_at.is_none();
+        if let Some(objection) = self.list.objection.as_ref().filter(|_| is_new) {
+            return Err(objection.clone());
+        }
+        // An attempt with another node may have found some.
+        self.groups.fill(super::Group::default());
+        if !is_new && self.list.referenced < self.list.len() {
+            let checker = self.payer.checker.asking(node);
+            for (number, group) in self.groups.iter_mut().enumerate() {
+                group.done = claim.markers.read(&checker, number, None)?.0;
+            }
+        }
+        let collisions = self.check_references(node)?;
+        self.refuse_same_rows(node, claim)?;
+        if let Some(refusal) = collisions.refusal().filter(|_| is_new && !self.list.has_named_references)
+            // Another run under this label may have begun meanwhile.
+            && self.find_claim(node)?.begun_at.is_none()
+        {
+            return Err(refusal);
+        }
+        Ok(collisions.warnings().collect())
     }
 
     fn count_transaction(&self, summary: &mut Summary, prices: &Prices, bytes: u64) {
@@ -145,11 +154,7 @@ impl Bulk<'_> {
         prices: &Prices,
         markers: &Markers,
     ) -> Result<Targets> {
-        let mut targets = match &self.list.space {
-            Some(space) => Targets::below(Key::space_subtree(space), 8),
-            None => Targets::below(Key::accounts_subtree(), 1),
-        };
-        let sends_references = self.list.references == ReferenceUse::Sent;
+        let mut targets = Targets::of_rows(self.list.space.as_deref());
         targets.digits.reserve_exact(self.list.len());
         let (mut rows, limits) = (self.list.rows()?, &prices.parameters);
         for (number, group) in self.groups.iter().enumerate() {
@@ -158,8 +163,9 @@ impl Bulk<'_> {
             let open = group.open(operations.len());
             summary.rows += operations.len() as u64;
             summary.already_done += u64::from(group.done.count_ones());
-            let mut unbatched: RowSet = if sends_references { 0 } else { open };
-            if unbatched != 0 && group.done == 0 {
+            let referenced = self.list.referenced_in(&operations);
+            let mut unbatched: RowSet = open & !referenced;
+            if unbatched != 0 && group.done & !referenced == 0 {
                 summary.deposits += u128::from(limits.entry_deposit.0);
             }
             let marker = markers.write(number, 0, Version(0));
@@ -179,12 +185,12 @@ impl Bulk<'_> {
                 self.count_transaction(summary, prices, batch.bytes);
                 unbatched &= !batch.rows;
             }
-            for (_, row) in operations
+            for (at, row) in operations
                 .iter()
                 .enumerate()
                 .filter(|(at, _)| open >> at & 1 == 1)
             {
-                if sends_references {
+                if referenced >> at & 1 == 1 {
                     let bytes: u64 = self.with_reference(row).iter().map(bytes_of).sum();
                     self.count_transaction(summary, prices, frame_bytes(self.payer.key) + bytes);
                     summary.deposits += u128::from(limits.entry_deposit.0);
@@ -219,15 +225,21 @@ impl Bulk<'_> {
         let (checker, payer) = (self.payer.checker.asking(node), self.payer.account());
         let Some(name) = &self.list.space else {
             targets.digits.dedup();
-            let (state, mut existing) = (get_account(&checker, &payer)?.state_proof, 0);
-            targets.find(node, &state, &mut |_, _| existing += 1)?;
-            summary.new_accounts = targets.digits.len() as u64 - existing;
+            let (state, mut existing) = (get_account(&checker, &payer)?.state_proof, Vec::new());
+            targets.find(node, &state, &mut |place, _| {
+                existing.push(targets.digits_of(place))
+            })?;
+            summary.new_accounts = (targets.digits.len() - existing.len()) as u64;
             summary.deposits +=
                 u128::from(summary.new_accounts) * u128::from(prices.parameters.entry_deposit.0);
-            return match summary.new_accounts > 0 && summary.in_hex > 0 {
-                true => self.refuse_public_keys(node, targets),
-                false => Ok(()),
-            };
+            if summary.new_accounts == 0 || summary.in_hex == 0 {
+                return Ok(());
+            }
+            self.refuse_public_keys(node)?;
+            if self.consent.new_address || summary.begun_at.is_some() {
+                return Ok(());
+            }
+            return self.refuse_new_addresses(&targets, &existing);
         };
         self.refuse_repeated_keys(&targets)?;
         let state = get_account(&checker, &payer)?.state_proof;
@@ -255,43 +267,6 @@ impl Bulk<'_> {
                 .deposits
                 .saturating_sub(own.map_or(0, |old| old.deposit.0.into()));
         })
-    }
-
-    /// A transfer to the public key of an account, in the place of its address, is lost.
-    fn refuse_public_keys(&self, node: &Client, mut targets: Targets) -> Result {
-        let owner = |operation: &Operation| match operation {
-            Operation::Transfer {
-                to: Address(bytes), ..
-            } => Key::Account(PublicKey(*bytes).address()).place(),
-            _ => Place::default(),
-        };
-        targets.digits.clear();
-        for row in self.list.rows()? {
-            targets
-                .digits
-                .push(targets.digits_of(&owner(&row?.1.operation)));
-        }
-        targets.digits.sort_unstable();
-        let state =
-            get_account(&self.payer.checker.asking(node), &self.payer.account())?.state_proof;
-        let mut found = None;
-        targets.find(node, &state, &mut |place, _| {
-            found = Some(targets.digits_of(place))
-        })?;
-        for row in found
-            .map(|_| self.list.rows())
-            .transpose()?
-            .into_iter()
-            .flatten()
-        {
-            let (place, ListRow { operation, .. }) = row?;
-            if Some(targets.digits_of(&owner(&operation))) == found {
-                return Err(invalid(format_args!(
-                    "{place}: `to` is the public key of an account, not its address"
-                )));
-            }
-        }
-        Ok(())
     }
 
     /// Which of two rows with one key wins would depend on which run writes them.

@@ -1,10 +1,11 @@
 //! Compares the references of rows with those that the payer has applied.
 //!
-//! A transaction has at most one reference. So a list normally sends none, and only refuses the
-//! rows whose references were applied for the same recipient: two suppliers can both have an
-//! invoice 1001. On request, each row is instead the very transaction that `tx transfer --reference`
-//! makes. The reference then takes the place of the marker, and each of the two commands recognises
-//! the other's payment as a repeat.
+//! A transaction has at most one reference. So each row with a reference is the very transaction that
+//! `tx transfer --reference` makes. The reference takes the place of the marker, and each of the two
+//! commands recognises the other's payment as a repeat.
+//!
+//! A list that was begun without recording them only refuses the rows whose references were applied
+//! for the same recipient: two suppliers can both have an invoice 1001.
 
 use super::{
     Bulk, GROUP_ROWS,
@@ -15,6 +16,7 @@ use super::{
 use client::{Client, Error, ErrorKind, Result, api, paths};
 use ledger::{
     codec,
+    hash::Address,
     meaning::{Meaning, Reason, has_unrecognized, use_programs},
     reference::{self, AppliedReference},
     state::entries::{Key, Record},
@@ -24,7 +26,7 @@ use ledger::{
 use std::collections::{BTreeMap, BTreeSet};
 
 /// So many rows are in memory, and share the pages of a lookup.
-const LOOKUP_ROWS_MAX: usize = 50_000;
+pub(super) const LOOKUP_ROWS_MAX: usize = 50_000;
 
 /// The open rows whose references belong to other transactions.
 #[derive(Default)]
@@ -33,6 +35,28 @@ pub(super) struct Collisions {
     rows: BTreeMap<CollisionKind, (String, usize)>,
     /// The URLs of the nodes that did not answer a lookup. Asking again would cost each row a timeout.
     silent: BTreeSet<String>,
+    /// The message about the first row whose reference is used in any way, and the number of such rows.
+    used: Option<(String, usize)>,
+}
+
+impl Collisions {
+    pub fn warnings(&self) -> impl Iterator<Item = String> {
+        self.rows.iter().map(|(kind, (first, count))| {
+            format!("{first}; such rows ({count} in all) are {}", kind.effect())
+        })
+    }
+
+    /// For a new list, whose column `reference` may have something that comes again each month. An
+    /// equal payment under it then does not mean that the row is paid.
+    pub fn refusal(&self) -> Option<Error> {
+        let (first, count) = self.used.as_ref()?;
+        let message = format!(
+            "{first}, which is not of this list ({count} such rows in all), so nothing was sent"
+        );
+        let help = "if the column has invoice numbers, give --reference-column reference to pay only the rows with unused ones; \
+            if it does not identify a payment, as with an employee's number, give --memo-column reference to pay all rows";
+        Some(Error::new(ErrorKind::Refused, Reason::REFERENCE_ERROR_CODE, message).help(help))
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -73,10 +97,10 @@ impl Bulk<'_> {
             .collect()
     }
 
-    /// Settles all rows whose references are applied. Returns warnings about the collisions.
-    pub(super) fn check_references(&mut self, node: &Client) -> Result<Vec<String>> {
+    /// Settles all rows whose references are applied.
+    pub(super) fn check_references(&mut self, node: &Client) -> Result<Collisions> {
         if self.list.references == ReferenceUse::Absent {
-            return Ok(Vec::new());
+            return Ok(Collisions::default());
         }
         // A check that is repeated with another node must count the same rows again.
         for group in &mut self.groups {
@@ -97,13 +121,10 @@ impl Bulk<'_> {
         self.has_missing_transactions = collisions
             .rows
             .contains_key(&CollisionKind::MissingTransaction);
-        let warnings = collisions.rows.into_iter().map(|(kind, (first, count))| {
-            format!("{first}; such rows ({count} in all) are {}", kind.effect())
-        });
-        Ok(warnings.collect())
+        Ok(collisions)
     }
 
-    /// Marks each open row whose reference is applied as done or failed. Rows come with their index.
+    /// Marks each row whose reference is applied as done or failed. Rows come with their index.
     pub(super) fn settle_references<'r>(
         &mut self,
         node: &Client,
@@ -111,52 +132,35 @@ impl Bulk<'_> {
         rows: impl Iterator<Item = (usize, &'r ListRow)>,
         collisions: &mut Collisions,
     ) -> Result {
-        let account = self.payer.account();
-        let mut targets = Targets::below(Key::space_subtree(reference::SPACE), 8);
-        let mut wanted = Vec::new();
-        for (index, row) in rows {
-            let open = self.groups[index / GROUP_ROWS].open(GROUP_ROWS);
-            if let Some(text) = &row.reference
-                && open >> (index % GROUP_ROWS) & 1 == 1
-            {
-                let key = Key::Record {
-                    space: reference::SPACE.into(),
-                    key: reference::record_key(&account, text).into(),
-                };
-                let place = key.place();
-                targets.digits.push(targets.digits_of(&place));
-                wanted.push((index, row, text, place));
-            }
-        }
-        targets.digits.sort_unstable();
-        let mut records = BTreeMap::new();
-        targets.find(node, state, &mut |place, value| {
-            records.insert(*place, decode(value));
-        })?;
-        for (index, row, text, place) in wanted {
-            let Some(record) = records.get(&place) else {
+        let is_done =
+            |index: usize| self.groups[index / GROUP_ROWS].done >> (index % GROUP_ROWS) & 1 == 1;
+        let rows = rows.filter(|(index, row)| row.reference.is_some() && !is_done(*index));
+        let rows = Vec::from_iter(rows);
+        let texts = rows.iter().filter_map(|(_, row)| row.reference.as_deref());
+        let found = find_references(node, state, &self.payer.account(), texts)?;
+        for ((index, row), found) in rows.into_iter().zip(found) {
+            let (Some((applied, height)), Some(text)) = (found, &row.reference) else {
                 continue;
             };
-            let (applied, height) = record.ok_or_else(|| {
-                Error::failed(
-                    "bad_answer",
-                    format!("{}: a reference cannot be decoded", node.name()),
-                )
-            })?;
-            let is_sent = self.list.references == ReferenceUse::Sent;
-            if is_sent
-                && applied.operations_hash == reference::operations_hash(&self.with_reference(row))
-            {
-                let bit = 1 << (index % GROUP_ROWS);
-                let group = &mut self.groups[index / GROUP_ROWS];
-                group.done |= bit;
-                group.earlier.push((bit, applied.id, height));
-                continue;
-            }
             let mut message = format!(
                 "the reference {text:?} belongs to transaction {} at height {height}",
                 applied.id
             );
+            collisions
+                .used
+                .get_or_insert_with(|| (format!("row {}: {message}", index + 1), 0))
+                .1 += 1;
+            let is_sent = self.list.references == ReferenceUse::Sent;
+            if is_sent
+                && applied.operations_hash == reference::operations_hash(&self.with_reference(row))
+            {
+                self.groups[index / GROUP_ROWS].note_applied(
+                    1 << (index % GROUP_ROWS),
+                    applied.id,
+                    height,
+                );
+                continue;
+            }
             if is_sent {
                 message.push_str(", which has another recipient, amount or memo");
             }
@@ -247,6 +251,47 @@ impl Bulk<'_> {
         let mut failed = self.groups.iter().flat_map(|group| &group.failed);
         failed.any(|(_, code)| code == Reason::REFERENCE_ERROR_CODE)
     }
+}
+
+/// For each text, the transaction that has applied it in this state, and its height.
+pub(super) fn find_references<'t>(
+    node: &Client,
+    state: &api::StateProof,
+    account: &Address,
+    texts: impl Iterator<Item = &'t str>,
+) -> Result<Vec<Option<(AppliedReference, Height)>>> {
+    let places = Vec::from_iter(texts.map(|text| {
+        let (space, key) = (
+            reference::SPACE.into(),
+            reference::record_key(account, text).into(),
+        );
+        Key::Record { space, key }.place()
+    }));
+    let mut targets = Targets::below(Key::space_subtree(reference::SPACE), 8);
+    targets.digits = places
+        .iter()
+        .map(|place| targets.digits_of(place))
+        .collect();
+    targets.digits.sort_unstable();
+    let mut records = BTreeMap::new();
+    targets.find(node, state, &mut |place, value| {
+        records.insert(*place, decode(value));
+    })?;
+    let undecoded = || {
+        Error::failed(
+            "bad_answer",
+            format!("{}: a reference cannot be decoded", node.name()),
+        )
+    };
+    places
+        .iter()
+        .map(|place| {
+            records
+                .get(place)
+                .map(|found| found.ok_or_else(undecoded))
+                .transpose()
+        })
+        .collect()
 }
 
 fn decode(entry: &[u8]) -> Option<(AppliedReference, Height)> {

@@ -2,25 +2,23 @@
 //!
 //! A round reads the markers of the groups for which there is room, and sends one transaction for
 //! each. Then it waits for the next block with some of them (`flight`). A group is sent again only
-//! after its marker was read again, so no trouble can apply a row twice.
+//! after its marker or its references were read again, so no trouble can apply a row twice.
 
 use super::{
-    Bulk, GROUP_ROWS, RETRY_PAUSE, RowSet, Summary,
-    batch::{Batch, SLOW_LINK_BYTES, row_bytes},
-    flight::{Flight, SentBatch, is_lost_race},
-    list::{ListRow, ReferenceUse},
+    Bulk, GROUP_ROWS, RETRY_PAUSE, RowSet, SentRows, Summary,
+    batch::{Batch, SLOW_LINK_BYTES},
+    evidence::OpenGroup,
+    flight::{Flight, SentBatch},
     markers::{Markers, get_account},
-    references::Collisions,
 };
 use client::{
-    Client, Error, ErrorKind, ProofChecker, Result,
-    api::{self, DryRun, TransactionStatusKind},
-    get_prices, paths,
+    Client, Error, ErrorKind, Result,
+    api::{self, TransactionStatusKind},
+    get_prices,
 };
 use ledger::{
     codec,
     genesis::Parameters,
-    meaning::Meaning,
     transaction::{Operation, SignedTransaction, Transaction},
     units::{Height, Nonce, Version},
 };
@@ -29,7 +27,10 @@ use std::time::{Duration, Instant};
 /// The most groups in flight. If all their transactions fail, each costs its fee.
 const OPEN_GROUPS_MAX: usize = 128;
 /// The same if each row is a transaction. A node keeps 4,096 transactions of an account.
-const OPEN_REFERENCE_GROUPS_MAX: usize = 15;
+const OPEN_REFERENCE_GROUPS_MAX: usize = 48;
+/// A round takes no further group once it has this many transactions, so that the node can work on
+/// them while the next ones are signed.
+const ROUND_TRANSACTIONS_MAX: usize = 500;
 /// A round takes no further group once it has this many bytes. A request may have 4 MiB of hex.
 const ROUND_BYTES_MAX: u64 = 768 << 10;
 /// What a killed run has sent can be committed for so many blocks.
@@ -40,16 +41,8 @@ const YIELD_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a node may be silent.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// A group with open rows.
-struct OpenGroup {
-    number: usize,
-    rows: Vec<ListRow>,
-    bytes: u64,
-}
-
 /// What a round knows of its node.
 struct Round {
-    node: Client,
     markers: Markers,
     limits: Parameters,
     last_valid: Height,
@@ -66,7 +59,8 @@ impl Bulk<'_> {
     /// failed. [`Self::counts`] has the result, also after an error.
     ///
     /// # Errors
-    /// If no row has been settled for the payer's patience. A row that fails is no error.
+    /// If no row has been settled for the payer's patience, or one is left undecided. A row that
+    /// fails is no error.
     pub fn send(&mut self, summary: &Summary, progress: &dyn Fn(u64)) -> Result {
         let markers = self.retrying(Self::claim)?;
         let is_short = summary.check_balance().is_err();
@@ -79,7 +73,7 @@ impl Bulk<'_> {
             let is_careful = is_short || flight.expects_failures;
             let groups_max = if is_careful {
                 1
-            } else if self.list.references == ReferenceUse::Sent {
+            } else if self.list.referenced > 0 {
                 OPEN_REFERENCE_GROUPS_MAX
             } else {
                 OPEN_GROUPS_MAX
@@ -91,16 +85,7 @@ impl Bulk<'_> {
                 && bytes < flight.bytes_max()
                 && let Some(number) = next.next()
             {
-                let rows: Vec<ListRow> = rows
-                    .by_ref()
-                    .take(GROUP_ROWS)
-                    .map(|row| Ok(row?.1))
-                    .collect::<Result<_>>()?;
-                let group = OpenGroup {
-                    number,
-                    bytes: rows.iter().map(row_bytes).sum(),
-                    rows,
-                };
+                let group = OpenGroup::next(number, &mut rows)?;
                 if self.open_rows(&group) != 0 {
                     bytes += share(&group);
                     open.push(group);
@@ -114,7 +99,7 @@ impl Bulk<'_> {
                 progress(now);
             }
             if open.is_empty() {
-                return Ok(());
+                return self.decide_failed_rows(&markers);
             }
             if flight.advanced_at.elapsed() > self.payer.patience {
                 let message = format!(
@@ -132,11 +117,37 @@ impl Bulk<'_> {
         }
     }
 
+    /// A row that has failed can still be paid by an earlier transaction that a node has refused.
+    fn decide_failed_rows(&mut self, markers: &Markers) -> Result {
+        if self.counts().unknown == 0 {
+            return Ok(());
+        }
+        let node = self.payer.node();
+        let signer = get_account(&self.payer.checker.asking(&node), &self.payer.key.address())?;
+        let mut rows = self.list.rows()?;
+        for number in 0..self.groups.len() {
+            let group = OpenGroup::next(number, &mut rows)?;
+            if self.groups[number].is_undecided() {
+                self.read_references(&node, &signer, &[&group])?;
+                self.read_group(&node, (markers, &signer), &group, false)?;
+            }
+        }
+        match self.counts().unknown {
+            0 => Ok(()),
+            count => Err(Error::failed(
+                "timeout",
+                format!(
+                    "{count} rows cannot be done now, but were sent before and may still be committed"
+                ),
+            )),
+        }
+    }
+
     fn open_rows(&self, open: &OpenGroup) -> RowSet {
         self.groups[open.number].open(open.rows.len())
     }
 
-    /// A careful round waits until nothing is pending, and tries its transactions before it sends them.
+    /// A careful round waits until nothing is pending, and sends only what the balance covers.
     fn round(
         &mut self,
         markers: &Markers,
@@ -154,11 +165,11 @@ impl Bulk<'_> {
         let unsent: Vec<&OpenGroup> = unsent.collect();
         if may_send && flight.room() > 0 && !unsent.is_empty() {
             let batches = self.sign_batches(&node, markers, &unsent, flight, is_careful)?;
-            for (batch, rows) in &batches {
-                self.groups[batch.group].sent.push((*rows, batch.id, None));
+            let is_full = batches.len() >= ROUND_TRANSACTIONS_MAX;
+            Self::submit(&node, batches, flight)?;
+            if is_full {
+                return Ok(());
             }
-            let batches = batches.into_iter().map(|(batch, _)| batch).collect();
-            self.submit(&node, batches, flight)?;
         }
         self.await_block(&node, flight)
     }
@@ -171,91 +182,90 @@ impl Bulk<'_> {
         groups: &[&OpenGroup],
         flight: &mut Flight,
         is_careful: bool,
-    ) -> Result<Vec<(SentBatch, RowSet)>> {
+    ) -> Result<Vec<SentBatch>> {
         let checker = self.payer.checker.asking(node);
         let signer = match flight.pending.is_empty() {
             true => self.await_turn(node, flight)?,
             false => get_account(&checker, &self.payer.key.address())?,
         };
         flight.account_nonce = signer.account.nonce;
+        self.own_nonce = self
+            .own_nonce
+            .filter(|own| *own == signer.next_nonce && !is_careful);
+        let prices = get_prices(&checker, node)?;
         let round = Round {
             markers: markers.clone(),
-            limits: get_prices(&checker, node)?.parameters,
+            limits: prices.parameters,
             last_valid: signer.state_proof.height.after(VALID_BLOCKS),
-            node: node.clone(),
             batch_bytes: batch_bytes(flight),
         };
-        let sends_references = self.list.references == ReferenceUse::Sent;
-        if sends_references {
-            let rows = groups
-                .iter()
-                .flat_map(|group| (group.number * GROUP_ROWS..).zip(&group.rows));
-            self.settle_references(node, &signer.state_proof, rows, &mut Collisions::default())?;
-        }
+        self.read_references(node, &signer, groups)?;
         let mut room = flight.room().min(ROUND_BYTES_MAX);
-        let mut batches = Vec::new();
+        let (mut batches, mut sent) = (Vec::new(), Vec::new());
         for group in groups {
-            if room == 0 {
+            if room == 0 || batches.len() >= ROUND_TRANSACTIONS_MAX {
                 break;
             }
-            let version = if sends_references {
-                self.look_up_earlier(node, group.number);
-                None
+            let version = self.read_group(node, (markers, &signer), group, is_careful)?;
+            let mut open = if is_careful {
+                self.covered_rows(
+                    node,
+                    (&prices, signer.state_proof.height),
+                    (markers, version),
+                    group,
+                )?
             } else {
-                Some(self.read_marker(&round, &checker, group.number)?)
+                self.open_rows(group)
             };
-            let mut open = self.open_rows(group);
-            while let Some((rows, operations)) = self.next_batch(&round, group, open, version)? {
-                if is_careful && self.fails(&round, group, rows, &operations)? {
-                    flight.note_failure();
-                    open &= self.open_rows(group);
-                    continue;
-                }
-                let nonce = Nonce(signer.next_nonce.0 + batches.len() as u64);
+            let referenced = self.list.referenced_in(&group.rows);
+            while open != 0 && room > 0 {
+                let at = open.trailing_zeros() as usize;
+                let (rows, operations) = if referenced >> at & 1 == 1 {
+                    open &= !(1 << at);
+                    (1 << at, self.with_reference(&group.rows[at]))
+                } else {
+                    let unreferenced = open & !referenced;
+                    // A marker's version serves once.
+                    open &= referenced;
+                    self.next_batch(&round, group, unreferenced, version)?
+                };
+                let nonce = Nonce(signer.next_nonce.0.saturating_add(batches.len() as u64));
                 let signed = self.sign(&round, nonce, operations)?;
+                let (id, last_valid) = (signed.id(), signed.transaction.last_valid);
                 let batch = SentBatch {
                     group: group.number,
-                    id: signed.id(),
+                    rows,
+                    id,
                     nonce,
                     encoded: codec::encode(&signed),
                 };
                 room = room.saturating_sub(batch.bytes());
-                batches.push((batch, rows));
-                open &= !rows;
-                // A marker's version serves once, and a dry run cannot see what is pending.
-                if !sends_references || is_careful || room == 0 {
-                    break;
-                }
+                batches.push(batch);
+                sent.push((
+                    group.number,
+                    SentRows {
+                        rows,
+                        id,
+                        nonce,
+                        last_valid,
+                        height: None,
+                    },
+                ));
             }
         }
-        Ok(batches)
-    }
-
-    /// Notes which rows of a group are done, and returns the version of its marker.
-    fn read_marker(
-        &mut self,
-        round: &Round,
-        checker: &ProofChecker<'_>,
-        number: usize,
-    ) -> Result<Version> {
-        let node = &round.node;
-        let (done, version) = round.markers.read(checker, number)?;
-        self.groups[number].done |= done;
-        self.look_up_earlier(node, number);
-        // This node has not seen a transaction that another one has committed.
-        if self.groups[number].done != done {
-            return Err(Error::new(
-                ErrorKind::Unreachable,
-                "behind",
-                format!("{} is behind", node.name()),
-            ));
+        // After an error above, nothing has left this process.
+        for (number, sent) in sent {
+            self.groups[number].sent.push(sent);
         }
-        Ok(version)
+        self.own_nonce = self
+            .own_nonce
+            .map(|own| Nonce(own.0 + batches.len() as u64));
+        Ok(batches)
     }
 
     /// Gives the pending transactions to a node that lacks them. If it refuses one, a later round
     /// signs the remaining rows again.
-    pub(super) fn resubmit(&mut self, node: &Client, flight: &mut Flight) -> Result {
+    pub(super) fn resubmit(node: &Client, flight: &mut Flight) -> Result {
         let mut left = std::mem::take(&mut flight.pending);
         while !left.is_empty() {
             let mut batches = Vec::new();
@@ -266,12 +276,12 @@ impl Bulk<'_> {
                 bytes += batch.bytes();
                 batches.push(batch);
             }
-            self.submit(node, batches, flight)?;
+            Self::submit(node, batches, flight)?;
         }
         Ok(())
     }
 
-    fn submit(&mut self, node: &Client, batches: Vec<SentBatch>, flight: &mut Flight) -> Result {
+    fn submit(node: &Client, batches: Vec<SentBatch>, flight: &mut Flight) -> Result {
         if batches.is_empty() {
             return Ok(());
         }
@@ -284,11 +294,10 @@ impl Bulk<'_> {
         node.url().clone_into(&mut flight.sent_to);
         let mut outcome = Ok(());
         for (batch, answer) in batches.into_iter().zip(answers) {
-            if answer.status == TransactionStatusKind::Pending {
+            if answer.status == TransactionStatusKind::Pending || answer.height.is_some() {
                 flight.pending.push_back(batch);
             } else {
-                let noted = self.note_outcome(node, flight, &batch, &answer);
-                outcome = outcome.and(noted);
+                outcome = outcome.and(Err(flight.note_refusal(node, &answer)));
             }
         }
         outcome
@@ -315,23 +324,19 @@ impl Bulk<'_> {
         Ok(signer)
     }
 
-    /// The next transaction of a group. `None` if no row is open. `version` is that of its
-    /// marker, which a list with references lacks.
+    /// The next transaction with the first of these rows. `version` is that of their marker.
     fn next_batch(
         &self,
         round: &Round,
         group: &OpenGroup,
-        open: RowSet,
-        version: Option<Version>,
-    ) -> Result<Option<(RowSet, Vec<Operation>)>> {
-        if open == 0 {
-            return Ok(None);
+        mut open: RowSet,
+        version: Version,
+    ) -> Result<(RowSet, Vec<Operation>)> {
+        let known = &self.groups[group.number];
+        while known.rows_max.is_some_and(|max| open.count_ones() > max) {
+            open &= !(1 << open.ilog2());
         }
-        let Some(version) = version else {
-            let at = open.trailing_zeros() as usize;
-            return Ok(Some((1 << at, self.with_reference(&group.rows[at]))));
-        };
-        let done = self.groups[group.number].done;
+        let done = known.done & !self.list.referenced_in(&group.rows);
         let head = |rows| {
             self.prefix()
                 .chain([round.markers.write(group.number, done | rows, version)])
@@ -357,12 +362,12 @@ impl Bulk<'_> {
             .iter()
             .enumerate()
             .filter(|(at, _)| batch.rows >> at & 1 == 1);
-        Ok(Some((
+        Ok((
             batch.rows,
             head(batch.rows)
                 .chain(rows.flat_map(|(_, row)| row.operations().cloned()))
                 .collect(),
-        )))
+        ))
     }
 
     /// Two runs must not sign the same bytes, or both would count the rows as their own.
@@ -385,66 +390,5 @@ impl Bulk<'_> {
             operations,
         };
         Ok(transaction.try_sign(self.payer.key, Some(&salt))?)
-    }
-
-    /// Tries a transaction for free, and notes the first of its rows that fails.
-    fn fails(
-        &mut self,
-        round: &Round,
-        group: &OpenGroup,
-        rows: RowSet,
-        operations: &[Operation],
-    ) -> Result<bool> {
-        // A memo and a reference stay with their payment.
-        let steps = Vec::from_iter(operations.chunk_by(|_, next| {
-            matches!(next.meaning(), Meaning::Memo(_) | Meaning::Reference(_))
-        }));
-        let head = steps.len() - rows.count_ones() as usize;
-        let signer: api::Account = round.node.get(&paths::account(&self.payer.key.address()))?;
-        let dry_run = |count: usize| {
-            let signed = self.sign(round, signer.account.nonce, steps[..count].concat())?;
-            client::bulk::dry_run(&round.node, &codec::encode(&signed), REQUEST_TIMEOUT)
-        };
-        let mut tried = dry_run(steps.len())?;
-        if tried.code.is_none() {
-            return Ok(false);
-        }
-        // The fee grows with the rows. So the row that fails is the first that cannot be added.
-        let (mut fits, mut count) = (head, steps.len());
-        while count - fits > 1 {
-            // Often all rows fail, so the first one is tried first.
-            let middle = if fits == head {
-                head + 1
-            } else {
-                fits.midpoint(count)
-            };
-            match dry_run(middle)? {
-                shorter if shorter.code.is_some() => (count, tried) = (middle, shorter),
-                _ => fits = middle,
-            }
-        }
-        let DryRun {
-            code: Some(code),
-            message,
-            ..
-        } = tried
-        else {
-            return Ok(false);
-        };
-        if is_lost_race(&code)
-            || matches!(code.as_str(), "stale_nonce" | "future_nonce" | "expired")
-        {
-            return Err(Error::new(ErrorKind::Unreachable, code, message));
-        }
-        let at = (0..GROUP_ROWS)
-            .filter(|at| rows >> at & 1 == 1)
-            .nth(count - head - 1)
-            .unwrap_or_default();
-        let message = message
-            .split_once(": ")
-            .filter(|_| message.starts_with("operation "))
-            .map_or(&*message, |(_, why)| why);
-        self.fail_row(group.number * GROUP_ROWS + at, &code, message);
-        Ok(true)
     }
 }

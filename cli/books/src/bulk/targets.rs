@@ -3,7 +3,11 @@
 use client::{Client, Error, Result, api, paths};
 use ledger::{
     codec,
-    state::tree::{Place, PlaceRange, Prefix, RANGE_PROOF_BYTES_MAX, RangeProof},
+    state::{
+        entries::Key,
+        tree::{Place, PlaceRange, Prefix, RANGE_PROOF_BYTES_MAX, RangeProof},
+    },
+    transaction::Operation,
 };
 
 /// A request takes about as long as this many entries of a page.
@@ -17,7 +21,24 @@ pub(super) struct Targets {
     pub digits: Vec<u64>,
 }
 
+/// The account that a row pays, or the record that it writes.
+pub(super) fn place_of(operation: &Operation) -> Place {
+    match operation.clone() {
+        Operation::Transfer { to, .. } => Key::Account(to).place(),
+        Operation::Put { space, key, .. } => Key::Record { space, key }.place(),
+        _ => Place::default(),
+    }
+}
+
 impl Targets {
+    /// For the records of an import into `space`, or else for recipients.
+    pub fn of_rows(space: Option<&str>) -> Self {
+        match space {
+            Some(space) => Self::below(Key::space_subtree(space), 8),
+            None => Self::below(Key::accounts_subtree(), 1),
+        }
+    }
+
     pub fn below(prefix: Prefix, offset: usize) -> Self {
         Self {
             subtree: prefix.into(),

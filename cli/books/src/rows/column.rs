@@ -18,6 +18,10 @@ pub struct AmountColumn<'a> {
     unit: Option<&'a Unit>,
     /// Whether the user has said that all amounts are in that unit.
     is_in_unit: bool,
+    /// Whether the user has said that all amounts are the integers that the ledger stores.
+    is_raw: bool,
+    /// Whether the meaning of these amounts was settled before.
+    is_settled: bool,
     /// The decimal mark, and the first row that shows it beyond doubt.
     mark: Option<(char, RowPlace)>,
     /// The currency of the first row. It is empty for a bare number.
@@ -53,6 +57,8 @@ impl<'a> AmountColumn<'a> {
             name,
             unit,
             is_in_unit,
+            is_raw: false,
+            is_settled: false,
             mark,
             currency: None,
             common: None,
@@ -68,6 +74,16 @@ impl<'a> AmountColumn<'a> {
         self.checks_other_cells = false;
     }
 
+    /// Takes each amount as the integer that the ledger stores, also beside a currency.
+    pub const fn read_raw(&mut self) {
+        self.is_raw = true;
+    }
+
+    /// Raises no doubts, because the caller compares the amounts with those of an earlier reading.
+    pub(crate) const fn trust_earlier_reading(&mut self) {
+        self.is_settled = true;
+    }
+
     pub fn read(&mut self, row: &Row<'_>) -> Result<Amount> {
         let (name, text) = (self.name, row.filled(self.name)?);
         let wrong = |why: &str| row.wrong_cell(name, why);
@@ -79,6 +95,12 @@ impl<'a> AmountColumn<'a> {
                 _ => error,
             }
         })?;
+        if self.is_raw && !in_cell.is_empty() && unit.is_some_and(|unit| unit.decimals() > 0) {
+            return Err(
+                wrong("it names a unit, but --raw says that it has none").help("remove --raw")
+            );
+        }
+        let unit = unit.filter(|_| !self.is_raw);
         let has_thousandths = unit.is_some_and(|unit| unit.decimals() >= 3);
         let is_decimal_mark = |found| match self.mark.filter(|_| !row.is_json(name)) {
             Some((mark, _)) if mark != found => Some(false),
@@ -109,7 +131,7 @@ impl<'a> AmountColumn<'a> {
             (None, Some(unit)) if !decimal.fraction.is_empty() => {
                 let (symbol, one) = (unit.symbol(), unit.show(1));
                 Err(wrong(&format!("it has decimals but no unit, and a bare 1 is {one}"))
-                    .help(format!("if the amounts are in {symbol}, add a column `currency`, or give `tx pay` --unit {symbol}")))
+                    .help(format!("if the amounts are in {symbol}, add a column `currency`, or give `tx pay` --unit {symbol}; do not give --raw")))
             }
             (None, _) => decimal.as_whole().map(Amount).map_err(|why| match why {
                 amount::NOT_WHOLE => wrong(why)
@@ -141,46 +163,49 @@ impl<'a> AmountColumn<'a> {
         error.help(format!("write each amount like {number} {}", unit.symbol()))
     }
 
-    /// After the last row: warnings if the amounts may be meant otherwise than they were read.
+    /// After the last row: warnings about how the amounts were read.
     ///
     /// # Errors
-    /// If that is likely. For example, payment services write cents as whole numbers in JSON beside
-    /// a currency.
+    /// If they have two readings. For example, payment services write cents as whole numbers in JSON
+    /// beside a currency.
     pub fn warnings(self) -> Result<Vec<String>> {
-        let mut warnings = Vec::from_iter(self.scale_warning()?);
-        if self.checks_other_cells {
-            warnings.extend(self.other_readings.warnings()?);
+        if self.is_settled {
+            return Ok(Vec::new());
         }
-        Ok(warnings)
+        let warning = self.check_scale()?;
+        if self.checks_other_cells {
+            self.other_readings.check()?;
+        }
+        Ok(Vec::from_iter(warning))
     }
 
-    fn scale_warning(&self) -> Result<Option<String>> {
-        let totals = self.other_readings.totals_by_scale();
-        let Some((symbol, _)) = self
-            .currency
-            .as_ref()
-            .filter(|(symbol, _)| !symbol.is_empty())
-        else {
-            let unit = self.unit.filter(|unit| unit.decimals() > 0);
-            return Ok(unit.map(|unit| {
-                format!(
-                    "the amounts have no unit: {totals}. The first reading applies; the second \
-                     needs a column `currency`, or `tx pay` --unit {}",
-                    unit.symbol()
-                )
-            }));
-        };
+    fn check_scale(&self) -> Result<Option<String>> {
+        if self.is_raw || self.is_in_unit {
+            return Ok(None);
+        }
+        let named = self.currency.as_ref().map_or("", |(symbol, _)| symbol);
         let Some(unit) = self.unit else {
-            return Ok(Some(format!(
-                "no unit is set, so 15 {symbol:.12} is read as the number 15, which is 0.15 under a unit with two decimals"
+            return Ok((!named.is_empty()).then(|| format!(
+                "no unit is set, so 15 {named:.12} is read as the number 15, which is 0.15 under a unit with two decimals"
             )));
         };
-        match (self.is_in_unit || self.shows_unit || unit.decimals() == 0, self.has_json_number) {
-            (true, _) => Ok(None),
-            (false, false) => Ok(Some(format!("no amount has decimals, and all are read as whole {symbol}"))),
-            (false, true) => Err(invalid(format_args!("whole numbers beside a currency can mean two things: {totals}"))
-                .help(format!("for the first total, remove the currency; for the second, write the amounts with decimals, or give `tx pay` --unit {symbol}"))),
+        if self.shows_unit || unit.decimals() == 0 {
+            return Ok(None);
         }
+        let (symbol, totals) = (unit.symbol(), self.other_readings.totals_by_scale());
+        if named.is_empty() {
+            return Err(invalid(format_args!("the amounts name no unit: {totals}")).help(format!(
+                "for the first total, give --raw; for the second, add a column `currency` with {symbol}, or give `tx pay` --unit {symbol}"
+            )));
+        }
+        if self.has_json_number {
+            return Err(invalid(format_args!("whole numbers beside a currency can mean two things: {totals}")).help(format!(
+                "for the first total, give --raw; for the second, write the amounts with decimals, or give `tx pay` --unit {symbol}"
+            )));
+        }
+        Ok(Some(format!(
+            "no amount has decimals, and all are read as whole {symbol}"
+        )))
     }
 
     fn refuse_second_currency(&mut self, row: &Row<'_>) -> Result {

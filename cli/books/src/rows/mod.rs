@@ -12,6 +12,7 @@ mod json;
 mod other_readings;
 #[cfg(test)]
 mod tests;
+mod totals;
 
 pub use column::AmountColumn;
 pub use currencies::CURRENCY_COLUMNS;

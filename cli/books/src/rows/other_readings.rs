@@ -1,9 +1,5 @@
-//! Finds out whether the cells beside the amounts suggest another reading of a file, and adds up
-//! both readings. Those cells never change an amount.
-//!
-//! The name of a cell's column says how likely the other reading is. A file is refused only if a
-//! column for text seems to contain the end of an amount, or a column for the unit contradicts the
-//! amounts. In any other column, the same cell causes a warning.
+//! Refuses a file if the cells beside its amounts allow a second reading, and adds up both readings.
+//! Those cells never change an amount.
 
 use super::{
     Cell, Row, amount,
@@ -13,17 +9,6 @@ use super::{
 use client::{Error, Result};
 use ledger::{currency::Unit, units::Amount};
 
-/// People leave these cells out, so that a comma in an amount does not make the row too long.
-const TEXT_COLUMNS: [&str; 8] = [
-    "memo",
-    "note",
-    "notes",
-    "comment",
-    "description",
-    "message",
-    "purpose",
-    "text",
-];
 /// Columns that often have the currency, but can also mean a department or a flat.
 const UNIT_COLUMNS: [&str; 12] = [
     "unit",
@@ -43,12 +28,6 @@ const UNIT_COLUMNS: [&str; 12] = [
 const ACCOUNT_COLUMNS: [&str; 6] = ["to", "from", "payer", "sender", "name", "address"];
 const SMALL_UNITS: [&str; 4] = ["cent", "cents", "ct", "pence"];
 
-/// The first row that suggests a reading, or the first that makes it likely.
-struct Doubt {
-    error: Error,
-    is_likely: bool,
-}
-
 /// How a row's amount was read.
 pub(super) struct ReadAmount<'r> {
     pub column: &'r str,
@@ -67,16 +46,12 @@ pub(super) struct OtherReadings<'a> {
     unit: Option<&'a Unit>,
     is_in_unit: bool,
     total: i128,
-    /// The total if the numbers are in the unit, and doubtful commas belong to them.
+    /// The total if doubtful commas belong to the numbers.
     joined_total: i128,
-    has_joined_fraction: bool,
-    /// The rows whose next cell can be the end of the amount.
-    joinable_rows: usize,
-    /// The rows whose next cell is a number that cannot be, as in `45.50,103`.
-    numbered_rows: usize,
-    comma: Option<Doubt>,
-    scale: Option<Doubt>,
-    foreign_currency: Option<Doubt>,
+    /// Each of these is about the first row that allows such a reading.
+    comma: Option<Error>,
+    scale: Option<Error>,
+    foreign_currency: Option<Error>,
 }
 
 impl<'a> OtherReadings<'a> {
@@ -91,63 +66,34 @@ impl<'a> OtherReadings<'a> {
         self.is_in_unit = read.is_in_unit;
         let amount = i128::from(read.amount.0);
         self.total += amount;
-        let in_unit = if read.is_in_unit {
-            amount
-        } else {
-            amount * self.one()
-        };
-        let joined = self.join_next_cell(row, read);
-        if joined.is_some() {
-            self.joinable_rows += 1;
-        } else if row
-            .digits_after(read.column)
-            .is_some_and(|(_, next)| is_integer(next))
-        {
-            self.numbered_rows += 1;
-        }
-        self.joined_total = self.joined_total.saturating_add(joined.unwrap_or(in_unit));
+        self.joined_total += self.join_next_cell(row, read).unwrap_or(amount);
         if let Some(unit) = self.unit {
-            self.check_currencies(row, unit);
+            self.check_currencies(row, read, unit);
         }
     }
 
-    /// Returns a warning for each reading that is possible, and fails if one is likely.
-    pub fn warnings(mut self) -> Result<Vec<String>> {
-        let total = self.show(self.total);
-        let joined = if self.is_in_unit || self.has_joined_fraction {
-            self.joined_total
-        } else {
-            self.joined_total / self.one()
-        };
-        let joined = self.show(joined);
-        if let Some(comma) = &mut self.comma {
-            comma.is_likely &= self.joinable_rows > self.numbered_rows;
-        }
-        let doubts = [
+    /// Fails if a row has two readings.
+    pub fn check(&self) -> Result {
+        let (total, joined) = (self.show(self.total), self.show(self.joined_total));
+        let (error, totals) = if let Some(error) = &self.comma {
+            let totals = format!(
+                "the total is {total} if such commas separate cells, and {joined} if they belong to the amounts"
+            );
+            (error, totals)
+        } else if let Some(error) = &self.scale {
+            (error, self.totals_by_scale())
+        } else if let Some(error) = &self.foreign_currency {
             (
-                self.comma.take(),
-                format!(
-                    "the total is {total} if such commas separate cells, and {joined} if they belong to the amounts"
-                ),
-            ),
-            (self.scale.take(), self.totals_by_scale()),
-            (
-                self.foreign_currency.take(),
+                error,
                 format!("the total is {total}, because nothing is converted"),
-            ),
-        ];
-        let mut warnings = Vec::new();
-        for (doubt, totals) in doubts {
-            let Some(Doubt { error, is_likely }) = doubt else {
-                continue;
-            };
-            let message = format!("{}; {totals}", error.message);
-            if is_likely {
-                return Err(Error { message, ..error });
-            }
-            warnings.push(format!("{message}; the file is read as {total}"));
-        }
-        Ok(warnings)
+            )
+        } else {
+            return Ok(());
+        };
+        Err(Error {
+            message: format!("{}; {totals}", error.message),
+            ..error.clone()
+        })
     }
 
     /// The totals if the numbers are those that the ledger counts, and if they are whole units.
@@ -176,7 +122,7 @@ impl<'a> OtherReadings<'a> {
             .map_or_else(|| sum.to_string(), |unit| unit.show(sum))
     }
 
-    /// The amount in the unit, if the comma after it may be part of it, as in `12,50` or `1,234.50`.
+    /// The other amount, if the comma after the cell may be part of it, as in `12,50` or `1,234.50`.
     fn join_next_cell(&mut self, row: &Row<'_>, read: &ReadAmount<'_>) -> Option<i128> {
         let (next_column, next) = row.digits_after(read.column)?;
         let own = row.filled(read.column).ok()?;
@@ -185,100 +131,69 @@ impl<'a> OtherReadings<'a> {
             .unit
             .is_some_and(|unit| can_mean(currency, unit.symbol()));
         let text = format!("{},{rest}", read.number);
-        let joined = amount::parse(&text, |_| {
-            Some(self.decimals() >= 3 && read.mark != Some('.'))
-        })
-        .ok()?;
+        let unit = self.unit.filter(|_| read.is_in_unit);
+        let decimals = unit.map_or(0, Unit::decimals);
+        let joined =
+            amount::parse(&text, |_| Some(decimals >= 3 && read.mark != Some('.'))).ok()?;
         let is_one_number = own.ends_with(read.number)
             && (currency.is_empty() || is_unit || is_currency(currency))
-            && joined.fraction.len() <= self.decimals().into();
+            && joined.fraction.len() <= decimals.into();
         if !is_one_number || has_currency_after(row, read.column) {
             return None;
         }
-        let amount = match self.unit {
+        let amount = match unit {
             Some(unit) => unit.amount(joined.whole, joined.fraction).ok()?.0,
             None => joined.whole,
         };
-        self.has_joined_fraction |= !joined.fraction.is_empty();
-
-        // A bare 1250 is an ordinary count of cents, but a bare 12 rarely is.
-        let looks_like_units = read.is_in_unit || i128::from(read.amount.0) < self.one();
-        // A reference is often 500, but hardly 500.00.
-        let is_out_of_place = is_among(next_column, &TEXT_COLUMNS)
-            || is_named(next_column, "reference") && !is_integer(next);
-        let is_likely = self.decimals() > 0 && looks_like_units && is_out_of_place;
-        note(&mut self.comma, is_likely, || {
-            let mut help = format!(
-                "for the first total, write \"{own}\" in double quotes, or give `tx pay` --trust-columns; for the second, write \"{own},{next:.40}\""
-            );
-            if let Some(unit) = self
-                .unit
-                .filter(|_| self.has_joined_fraction && !read.is_in_unit)
-            {
-                help += &format!(", and give `tx pay` --unit {}", unit.symbol());
-            }
-            row.invalid(format_args!(
+        if amount != read.amount.0 && self.comma.is_none() {
+            let why = format_args!(
                 "{own},{next:.40} is ambiguous: it can be {own} with {next:.40} in the column `{next_column:.40}`, or one amount"
-            )).help(help)
-        });
+            );
+            self.comma = Some(row.invalid(why).help(format!(
+                "for the first total, write \"{own}\" in double quotes, or give `tx pay` --trust-columns; for the second, write \"{own},{next:.40}\""
+            )));
+        }
         Some(amount.into())
     }
 
     /// Notes the cells that name another currency or scale than the amount is read in.
-    fn check_currencies(&mut self, row: &Row<'_>, unit: &Unit) {
+    fn check_currencies(&mut self, row: &Row<'_>, read: &ReadAmount<'_>, unit: &Unit) {
         const IGNORE: &str = "remove the column, or give `tx pay` --trust-columns";
         let symbol = unit.symbol();
-        let is_settled = CURRENCY_COLUMNS
-            .iter()
-            .any(|column| row.text(column).is_ok_and(|text| !text.trim().is_empty()));
+        let is_filled = |column: &&str| row.text(column).is_ok_and(|text| !text.trim().is_empty());
+        let is_settled = CURRENCY_COLUMNS.iter().any(is_filled)
+            || row
+                .filled(read.column)
+                .is_ok_and(|text| text != read.number);
         for (name, cell) in &row.cells {
             let Cell::Text(text) = cell else { continue };
             let text = text.trim();
-            if text.starts_with(|c: char| c.is_ascii_digit()) || is_among(name, &ACCOUNT_COLUMNS) {
+            if text.starts_with(|c: char| c.is_ascii_digit())
+                || is_among(name, &ACCOUNT_COLUMNS)
+                || can_mean(text, symbol)
+            {
                 continue;
             }
             let is_unit_column = is_among(&name.trim().replace([' ', '-'], "_"), &UNIT_COLUMNS);
-            let error = |why: &str| row.invalid(format_args!("`{name:.40}` is {text:?}, {why}"));
-            let has_scale = unit.decimals() > 0;
-            if can_mean(text, symbol) {
-                if has_scale && is_unit_column && !self.is_in_unit {
-                    note(&mut self.scale, true, || {
-                        error("but that column does not set the unit").help(format!(
-                            "for the first total, {IGNORE}; for the second, name the column `currency`, or give `tx pay` --unit {symbol}"
-                        ))
-                    });
-                }
-            } else if has_scale && self.is_in_unit && is_among(text, &SMALL_UNITS) {
-                note(&mut self.scale, is_unit_column, || {
-                    error(&format!("and the chain's unit is {symbol}")).help(format!(
-                        "for the first total, remove --unit and any currency in the file; for the second, {IGNORE}"
+            let error = || {
+                row.invalid(format_args!(
+                    "`{name:.40}` is {text:?}, and the chain's unit is {symbol}"
+                ))
+            };
+            if unit.decimals() > 0 && read.is_in_unit && is_among(text, &SMALL_UNITS) {
+                self.scale.get_or_insert_with(|| {
+                    error().help(format!(
+                        "for the first total, give --raw and no --unit; for the second, {IGNORE}"
                     ))
                 });
             } else if !is_settled && (is_currency(text) || is_unit_column && may_be_currency(text))
             {
-                note(&mut self.foreign_currency, is_unit_column, || {
-                    error(&format!("and the chain's unit is {symbol}"))
-                        .help(format!("if that total is right, {IGNORE}"))
+                self.foreign_currency.get_or_insert_with(|| {
+                    error().help(format!("if that total is right, {IGNORE}"))
                 });
             }
         }
     }
-}
-
-fn note(doubt: &mut Option<Doubt>, is_likely: bool, error: impl FnOnce() -> Error) {
-    if doubt
-        .as_ref()
-        .is_none_or(|first| is_likely && !first.is_likely)
-    {
-        *doubt = Some(Doubt {
-            error: error(),
-            is_likely,
-        });
-    }
-}
-
-fn is_integer(text: &str) -> bool {
-    text.trim().bytes().all(|byte| byte.is_ascii_digit())
 }
 
 fn is_among(name: &str, names: &[&str]) -> bool {

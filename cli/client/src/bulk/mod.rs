@@ -2,13 +2,10 @@
 
 mod window;
 
+pub use crate::entries::for_each_entry;
 pub use window::SendWindow;
 
-use crate::{
-    Client, Result,
-    api::{DryRun, TransactionAnswer},
-    paths,
-};
+use crate::{Client, Result, api::TransactionAnswer, paths};
 use ledger::{block::Header, hash::TxId, units::Height};
 use serde::Deserialize;
 use std::time::Duration;
@@ -17,12 +14,6 @@ use std::time::Duration;
 pub fn submit(node: &Client, all: &[&[u8]], limit: Duration) -> Result<Vec<TransactionAnswer>> {
     let all: Vec<String> = all.iter().map(const_hex::encode).collect();
     node.upload(paths::TRANSACTIONS, &all, limit)
-}
-
-/// Asks what an encoded transaction would do in the next block.
-pub fn dry_run(node: &Client, transaction: &[u8], limit: Duration) -> Result<DryRun> {
-    let path = format!("{}?dry_run=true", paths::TRANSACTIONS);
-    node.upload(&path, &const_hex::encode(transaction), limit)
 }
 
 /// A block as the node shows it. Nothing is verified.

@@ -191,11 +191,11 @@ pub struct PayArgs {
     /// Read all amounts in the chain's unit, such as EUR. A column `currency` does the same
     #[arg(long, value_name = "SYMBOL")]
     pub unit: Option<String>,
-    /// Column with the memo of each payment [default: `memo`, or else `reference`]
+    /// Column with the memo of each payment. `--memo-column reference` records no references [default: `memo`]
     #[arg(long, value_name = "COLUMN")]
     pub memo_column: Option<String>,
-    /// Pay each row under the reference in this column, like `tx transfer --reference`. Each row
-    /// then takes a transaction and a deposit
+    /// Column with the reference of each payment, as in `tx transfer --reference`. With this option,
+    /// a used reference affects only its row [default: `reference`]
     #[arg(long, value_name = "COLUMN")]
     pub reference_column: Option<String>,
     /// Confirm that other cells are not part of an amount, such as the memo 50 in `bob,12,50`
@@ -215,6 +215,9 @@ pub struct ImportArgs {
     /// Column with the value of each record [default: the whole row, as a JSON object]
     #[arg(long, value_name = "COLUMN")]
     pub value_column: Option<String>,
+    /// Also write rows that look like a spreadsheet's totals, such as one with the key `Total`
+    #[arg(long)]
+    pub keep_totals: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -17,7 +17,10 @@ use crate::{
     sending::submit::refuse_secrets,
 };
 use books::{
-    bulk::{Bulk, Label, Payer, PaymentRules, RowCounts, RowList, RowResult, RowStatus, Summary},
+    bulk::{
+        AmountScale, Bulk, Label, ListConsent, NEW_ADDRESS_CODE, Payer, PaymentRules, RowCounts,
+        RowList, RowResult, RowStatus, SAME_ROWS_CODE, Summary,
+    },
     rows::RowFile,
 };
 use client::{get_prices, get_unit};
@@ -64,6 +67,15 @@ pub(super) fn pay(
             .chain(reference_column),
     );
     let file = RowFile::open(&pay.list.file, &columns)?;
+    let scale = match (&pay.unit, args.raw) {
+        (Some(_), true) => {
+            return Err(
+                Failure::usage("--raw and --unit contradict each other").help("remove one of them")
+            );
+        }
+        (Some(_), false) => Some(AmountScale::Unit),
+        (None, raw) => raw.then_some(AmountScale::Raw),
+    };
     let named = pay
         .unit
         .as_ref()
@@ -86,7 +98,7 @@ pub(super) fn pay(
             find_program: &|name| names.program(name).ok()?,
             payer: payer.account(),
             unit: named.as_ref().or(unit.as_ref()),
-            is_in_unit: named.is_some(),
+            scale,
             trusts_columns: pay.trust_columns,
             memo_column,
             reference_column,
@@ -118,7 +130,13 @@ pub(super) fn import(
             names,
         )?)
     };
-    let rows = RowList::records(&import.list.file, &import.space, columns, &check)?;
+    let rows = RowList::records(
+        &import.list.file,
+        &import.space,
+        columns,
+        import.keep_totals,
+        &check,
+    )?;
     send(context, args, (names, signer), &import.list.label, |_| {
         Ok(rows)
     })
@@ -157,8 +175,18 @@ fn send(
     };
     let account = names.show(&payer.account());
     let rows = read(&payer)?;
-    let mut bulk = Bulk::new(payer, rows, label.clone());
-    let mut summary = bulk.check()?;
+    let consent = ListConsent {
+        again: args.again,
+        new_address: args.new_address,
+    };
+    let mut bulk = Bulk::new(payer, rows, label.clone(), consent);
+    let mut summary = bulk.check().map_err(|error| {
+        let mut failure = Failure::from(error);
+        if failure.code == NEW_ADDRESS_CODE {
+            failure.exit = Exit::Usage;
+        }
+        failure
+    })?;
     if summary.already_done == summary.rows {
         let when = find_earlier(out, &mut bulk)
             .map(|time| format!(" on {time}"))
@@ -232,6 +260,11 @@ fn send_checked(
         Ok(())
     };
     let counts = bulk.counts();
+    if let Err(failure) = &sent
+        && failure.code == SAME_ROWS_CODE
+    {
+        return sent;
+    }
     let failure = sent.err().map(|failure| failure.help(RUN_AGAIN));
     let failure = failure.or_else(|| failed_rows(&bulk, counts, "failed"));
     let document = document(
@@ -315,11 +348,6 @@ fn summary_text(summary: &Summary, account: &str, label: &Label, names: &Names) 
             ),
         ),
     ]);
-    let in_hex = format!(
-        "{}: these have no checksum, so a wrong digit is not noticed",
-        counted(summary.in_hex, "row")
-    );
-    pairs.extend((summary.in_hex > 0).then_some(("in hex", in_hex)));
     for (title, columns) in [
         ("memos from", &summary.memo_columns),
         ("ignored columns", &summary.ignored_columns),

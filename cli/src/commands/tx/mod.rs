@@ -91,7 +91,7 @@ fn check_reference(args: &TxArgs) -> Result {
         | TxCommand::Key(_) => return Ok(()),
         TxCommand::Send { .. } => "the transaction is signed already",
         TxCommand::Pay(_) | TxCommand::Import(_) => {
-            "a list has --label in the place of a reference, and `tx pay` has --reference-column"
+            "a list has --label in the place of a reference, and `tx pay` reads the column `reference`"
         }
         _ => "an approval counts once without a reference",
     };
