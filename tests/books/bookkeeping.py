@@ -3,6 +3,7 @@
 import csv
 import hashlib
 import io
+import json
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Any
@@ -35,6 +36,22 @@ class Books(Scene):
         csv.writer(text).writerows([header.split(","), *rows])
         (self.program.folder / name).write_text(text.getvalue())
         return name
+
+    def pay(self, text: str, options: str = "--label tried --dry-run", exit_code: int = 0) -> Any:
+        (self.program.folder / "list.csv").write_text(text)
+        return self.program(f"tx pay list.csv {options}", exit_code)
+
+    def balance(self, account: str) -> int:
+        return int(self.program(f"query account {account}")["balance"])
+
+    def edit_marker(self, label: str, new_label: str, *dropped: str) -> None:
+        """Begins a list of alice as a release did whose markers lack a fingerprint and these fields."""
+        space = f"labels-{self.address_of('alice'):.32}"
+        marker = json.loads(self.program(f"query record {space} list/{label}")["value"])
+        del marker["fingerprint"]
+        marker["reading"] = {name: value for name, value in marker["reading"].items() if name not in dropped}
+        self.program.write("marker.json", marker)
+        self.program(f"tx put {space} list/{new_label} --value-file marker.json")
 
     def balances(self, options: str = "") -> dict[str, int]:
         return {one["address"]: one["balance"] for one in self.program(f"query accounts {options}")["accounts"]}

@@ -7,10 +7,6 @@ from harness.program import eventually, fetch, text_of
 
 
 class Lists(Books):
-    def pay(self, text, options="--label tried --dry-run", exit_code=0):
-        (self.program.folder / "list.csv").write_text(text)
-        return self.program(f"tx pay list.csv {options}", exit_code)
-
     def assert_refused(self, cases, options=""):
         for text, why in cases:
             with self.subTest(text):
@@ -33,10 +29,10 @@ class WithoutUnit(Lists):
             ]
         )
 
-    def test_a_comma_that_may_group_digits_gets_a_warning(self):
-        summary = self.pay("to,amount,memo\nbob,12,50\nbob,1,500")["summary"]
-        self.assertEqual(summary["total"], 13)
-        self.assertIn("line 3: 1,500 is ambiguous", summary["warnings"][0])
+    def test_a_comma_that_may_group_digits_is_refused(self):
+        text = "to,amount,memo\nbob,12,50\nbob,1,500"
+        self.assert_refused([(text, "line 3: 1,500 is ambiguous")])
+        self.assertEqual(self.pay(text, "--label tried --dry-run --trust-columns")["summary"]["total"], 13)
 
     def test_the_summary_names_each_ignored_column(self):
         rows = (
@@ -45,23 +41,22 @@ class WithoutUnit(Lists):
         self.assert_has(self.pay(rows)["summary"], ignored_columns=["dept", "Note"], memo_columns=["memo"])
 
     def test_another_month_is_not_already_done(self):
-        march = "to,amount,reference\nbob,1500,RENT-MARCH"
+        march = "to,amount,memo\nbob,1500,RENT-MARCH"
         (first,), again = self.pay(march, "--label rent")["results"], self.pay(march, "--label rent")
         self.assert_has(again["results"][0], status="already_done", id=first["id"], height=first["height"])
-        self.assertIn("finished on 2", again["summary"]["warnings"][1])
-        self.assertIn("only as a memo", again["summary"]["warnings"][0])
+        self.assertIn("finished on 2", again["summary"]["warnings"][0])
         self.assertEqual(self.pay(march.replace("MARCH", "APRIL"), "--label rent", 3)["error"]["code"], "label_used")
         self.assertNotIn("new label", self.pay("to,amount\nbob,1500", "--label rent", 3)["error"]["help"])
 
     def test_each_row_of_a_long_list_keeps_its_id(self):
         rows = "to,amount" + "\nbob,1" * 200
-        runs = [self.pay(rows, f"--label {label}")["results"] for label in ("one", "two", "one", "two")]
+        runs = [self.pay(rows, f"--label {label} --again")["results"] for label in ("one", "two", "one", "two")]
         ids = [[(row["id"], row["height"]) for row in run] for run in runs]
         self.assertEqual(ids[2:], ids[:2])
 
     def test_a_column_can_be_added_between_two_runs(self):
         to = address("added")
-        self.pay(f"to,amount\n{to},5\n{to},2000000\n{to},7", "--label added --from carol --force", 3)
+        self.pay(f"to,amount\n{to},5\n{to},2000000\n{to},7", "--label added --from carol --force --new-address", 3)
         self.program("testnet fund carol 2000000")
         done = self.pay(f"to,amount,memo\n{to},5,a\n{to},2000000,b\n{to},7,c", "--label added --from carol")
         self.assert_has(done, done=1, already_done=2)
@@ -76,14 +71,14 @@ class WithUnit(Lists):
     @classmethod
     def prepare(cls):
         (cls.program.folder / "accounts.csv").write_text(f"name,address,balance\nerin,{address('erin')},15.00 EUR")
-        cls.program.start_testnet("--validators 1 --unit eur --decimals 2 --accounts-file accounts.csv")
+        cls.program.start_testnet("--validators 1 --unit eur --decimals 2 --accounts-file accounts.csv --new-address")
 
     def test_commands_take_and_show_the_unit(self):
         program = self.program
         program.write("batch.json", [{"kind": "transfer", "to": "erin", "amount": "0.1 eur"}])
         for line in (
             "tx transfer alice erin 1,200.50EUR",
-            "tx transfer alice erin 3",
+            "tx transfer alice erin 3 --raw",
             "testnet fund erin 2EUR",
             "tx batch batch.json",
         ):
@@ -99,7 +94,7 @@ class WithUnit(Lists):
 
     def test_a_genesis_reads_balances_like_a_testnet(self):
         self.program("init --dir host")
-        self.program("genesis host --accounts-file accounts.csv --unit EUR --decimals 2")
+        self.program("genesis host --accounts-file accounts.csv --unit EUR --decimals 2 --new-address")
         self.assertEqual([one["balance"] for one in self.program.read("host/genesis.json")["accounts"]], [1500])
 
     def test_a_list_names_its_unit(self):
@@ -108,18 +103,31 @@ class WithUnit(Lists):
             ("to;amount;Currency\nbob;1.500;eur\nbob;0,29;EUR", ""),
             ("to,amount\nbob,€1500.000\nbob,0.29 EUR", ""),
             ('[{"to": "bob", "amount": 1500.29}]', "--unit EUR"),
-            ("to,amount\nbob,150029", ""),
+            ("to,amount\nbob,150029", "--raw"),
+            ('[{"to": "bob", "amount": 150029, "currency": "eur"}]', "--raw"),
         ]:
             self.assertEqual(self.pay(text, f"--label a --dry-run {options}")["summary"]["total"], 150_029, text)
         self.assert_refused(
             [
                 ('[{"to": "bob", "amount": 1250, "currency": "eur"}]', "can mean"),
+                ("to,amount\ncarol,1500", "15.00 EUR if 1 means 0.01 EUR, and 1,500.00 EUR"),
+                ("to,currency,amount,ref\ndave,EUR,1,500", "1,500 is ambiguous"),
                 ("to,amount\nbob,1500.00", "decimals but no unit"),
                 ("to,amount,currency\nbob,5,USD", "the chain's unit is EUR"),
                 ("to,amount,currency\nbob,5,EUR\nbob,5,", "its currency is none"),
                 ("to,amount,currency\nbob,0.005,EUR", "nothing is rounded"),
             ]
         )
+        self.assert_refused([("to,amount\nbob,12 EUR", "--raw says"), ("to,amount\nbob,12.50", "decimals")], "--raw")
+        self.pay("to,amount\nbob,12", "--label a --raw --unit EUR", 2)
+
+    def test_a_begun_list_needs_its_option_no_more(self):
+        for label, text, option, amount in (
+            ("unit", "to,amount\ncarol,15", "--unit EUR", 1500),
+            ("raw", "to,amount,currency\ncarol,16,EUR", "--raw", 16),
+        ):
+            self.pay(text, f"--label {label} {option}")
+            self.assert_has(self.pay(text, f"--label {label}")["results"][0], status="already_done", amount=amount)
 
 
 class LaterUnit(Lists):
@@ -127,7 +135,7 @@ class LaterUnit(Lists):
         self.program.start_testnet("--validators 1 --protocol 10")
         text = "to,amount,currency,memo\nbob,15.00,EUR,a\nbob,2000000,EUR," + "b" * 300
         self.assertIn("not sent", self.pay(text, "--label a --force", 3)["summary"]["warnings"][-1])
-        for line in ("tx upgrade", "tx unit EUR --decimals 2", "testnet fund alice 2000000"):
+        for line in ("tx upgrade", "tx unit EUR --decimals 2", "testnet fund alice 20000EUR"):
             self.program(line)
         self.assert_has(self.pay(text, "--label a"), done=1, already_done=1)
         self.assertEqual(self.program("query account bob")["balance"], 3_000_015)

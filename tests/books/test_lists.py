@@ -18,7 +18,7 @@ class FourValidators(Books):
     def prepare(cls):
         rows = "".join(f"{balance};{holder}\r\n" for holder, balance in HOLDERS)
         (cls.program.folder / "accounts.csv").write_text(f"\ufeffBalance;Address\r\n{rows}")
-        cls.program.start_testnet("--accounts-file accounts.csv")
+        cls.program.start_testnet("--accounts-file accounts.csv --new-address")
         cls.program("tx fees --per-kib 3 --collector dave")
 
     def test_a_list_is_paid_once_while_the_command_and_a_node_are_killed(self):
@@ -26,7 +26,7 @@ class FourValidators(Books):
         mirror = program.spawn("mirror ledger.sqlite")
         # Small transactions take several rounds, so that there is a moment for the kill.
         program("tx parameter operations_max 9")
-        line = f"tx pay {self.save('killed.csv', rows)} --label killed --from alice"
+        line = f"tx pay {self.save('killed.csv', rows)} --label killed --from alice --new-address"
         running = program.spawn(line)
         eventually("a row is paid", lambda: program(f"query account {rows[0][0]}"))
         running.kill()
@@ -55,7 +55,7 @@ class FourValidators(Books):
 
     def test_the_summary_is_what_the_list_costs_and_a_used_label_refuses_other_rows(self):
         rows, bob = [*payments("summary", 130), (HOLDERS[0][0], 0)], self.address_of("bob")
-        line = f"tx pay {self.save('summary.csv', rows)} --label summary --from bob"
+        line = f"tx pay {self.save('summary.csv', rows)} --label summary --from bob --new-address"
         before, summary = self.balances()[bob], self.program(f"{line} --dry-run")["summary"]
         self.assert_has(summary, total=sum(sums(rows).values()), new_accounts=104, balance=before)
         self.assert_has(self.program(line), rows=131, done=131, already_done=0, failed=0)
@@ -64,14 +64,14 @@ class FourValidators(Books):
         self.assert_has(self.program(line), done=0, already_done=131)
         for others in (rows[::-1], rows[1:], [*rows[:-1], (HOLDERS[0][0], 1)]):
             self.assert_fails(f"tx pay {self.save('other.csv', others)} --label summary --from bob", 3, "label_used")
-        self.assert_has(self.program("tx pay other.csv --label summary --from carol --dry-run"), not_sent=131)
+        self.assert_has(self.program("tx pay other.csv --label summary --from carol --dry-run --new-address"), not_sent=131)
 
     def test_a_failed_row_holds_up_no_other_and_is_paid_later(self):
         self.program("keys add erin")
         self.program("testnet fund erin 2000")
         rows = payments("short", 70)
         rows[3] = (address("large"), 5000)
-        line = f"tx pay {self.save('short.csv', rows)} --label short --from erin"
+        line = f"tx pay {self.save('short.csv', rows)} --label short --from erin --new-address"
         refused = self.program(line, 3)["error"]
         self.assertRegex(refused["message"], r"balance is 2000, needs \d+: 5276 to transfer, \d+ as deposits, \d+ for")
         report = self.program(f"{line} --force", 3)
@@ -80,7 +80,7 @@ class FourValidators(Books):
         self.program("testnet fund erin 5000")
         self.assert_has(self.program(line), done=1, already_done=69)
         self.assert_paid(rows)
-        self.program(f"tx transfer erin {address('rest')} all")
+        self.program(f"tx transfer erin {address('rest')} all --new-address")
         self.assertEqual(self.program("query statement erin")["closing"], 0)
 
     def test_another_account_cannot_take_the_place_of_the_markers(self):
@@ -89,7 +89,7 @@ class FourValidators(Books):
         space, rows = f"labels-{self.address_of('frank')[:32]}", payments("squatted", 3)
         self.program(f"tx space create {space} --from carol --writer frank")
         self.program(f"tx put {space} rows/0/squatted ffffffffffffffff --from carol")
-        line = f"tx pay {self.save('squatted.csv', rows)} --label squatted --from frank"
+        line = f"tx pay {self.save('squatted.csv', rows)} --label squatted --from frank --new-address"
         self.assertEqual([self.program(line)["done"] for _ in range(2)], [3, 0])
         self.assert_paid(rows)
 
@@ -112,6 +112,18 @@ class FourValidators(Books):
         self.assertIn("line 5 has the same key as line 2", refused["error"]["message"])
         self.assert_fails("tx import people p.csv --key-column id --label p --from bob", 3, "not_a_writer")
 
+    def test_an_import_refuses_a_row_of_totals_as_a_payment_does(self):
+        self.program("tx space create stock")
+        for header, total in (("id,count", "Total"), ("id,count", "SUMME:"), ("name,id", "Grand Total")):
+            file = self.save("stock.csv", [("totally", 1), ("total:eu", 2), (total, 3)], header)
+            line = f"tx import stock {file} --key-column id --label '{total}'"
+            error = self.program(line, 1)["error"]
+            self.assertRegex(f"{error['code']} {error['message']}", "^invalid_file stock.csv: line 4: .* totals")
+        self.assertEqual(self.program("query space stock --all")["records"], [])
+        self.assertIn("--keep-totals", error["help"])
+        self.assert_has(self.program(f"{line} --keep-totals"), done=3)
+        self.assert_has(self.program(line), already_done=3)
+
     def test_a_bad_row_is_named_and_nothing_is_sent(self):
         secret = (self.program.folder / "testnet/keys/bob").read_text().strip()
         public_key = self.program("keys show bob")["public_key"]
@@ -132,7 +144,7 @@ class FourValidators(Books):
         written = program("tx put shared k v --from gina")
         replaced = program("tx put shared k w --from carol")
         self.assertIn({"kind": "refund", "from": None, "to": gina, "amount": 1}, replaced["movements"])
-        failed = program(f"tx transfer gina {address('new')} 97", 3)
+        failed = program(f"tx transfer gina {address('new')} 97 --new-address", 3)
         self.assertIn("97 to transfer, 1 as the deposit for a new entry, 1 for the fee", failed["error"]["message"])
         statement = program(f"query statement gina --min-height {failed['height']}")
         lines = [(line["kind"], line["change"]) for line in statement["lines"]]

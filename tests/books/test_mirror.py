@@ -46,7 +46,7 @@ class Contents(Books):
         program = cls.program
         (program.folder / "large.csv").write_text(f"address,balance\n{address('whale')},{LARGE}\n")
         (program.folder / "binary").write_bytes(b"\xff\0")
-        program.start_testnet("--validators 1 --accounts-file large.csv --unit EUR --decimals 2")
+        program.start_testnet("--validators 1 --accounts-file large.csv --unit EUR --decimals 2 --raw --new-address")
         program(f"snapshot export {program('snapshot take --local')['height']} early.tintype")
         program(f"tx transfer alice bob 12.50EUR --reference INV-7 --memo '{MEMO}'")
         program("tx space create cities")
@@ -174,7 +174,7 @@ class Years(Books):
     def test_through_an_upgrade_pruning_and_a_restore(self):
         program, early, late = self.program, payments("early", 70), payments("late", 5)
         self.mirror("whole.sqlite")
-        program(f"tx pay {self.save('early.csv', early)} --label early")
+        program(f"tx pay {self.save('early.csv', early)} --label early --new-address")
         self.assert_has(program("query statement alice"), complete=True, opening=1_000_000)
         program("snapshot take")
         then = datetime.now(UTC).isoformat(timespec="milliseconds")
@@ -221,7 +221,7 @@ class Years(Books):
         self.assertEqual(self.mirror("whole.sqlite --dir earlier", 4)["error"]["code"], "chain_went_back")
         self.restore("testnet backups", "restored")
         self.assert_has(program("tx pay early.csv --label early --dir restored --key testnet/keys/alice"), done=0)
-        program(f"tx pay {self.save('late.csv', late)} --label late --dir restored --key testnet/keys/alice")
+        program(f"tx pay {self.save('late.csv', late)} --label late --new-address --dir restored --key testnet/keys/alice")
         self.assert_paid(early + late, "--dir restored")
         self.assert_has(self.mirror("whole.sqlite --dir restored"), complete=True)
         self.assert_has(program("mirror verify whole.sqlite --dir restored"), ok=True, gaps=[])

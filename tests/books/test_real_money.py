@@ -5,7 +5,6 @@ from harness.program import text_of
 from harness.runbooks import Section
 
 RECIPE = Section("guide/books.md#balances-that-stand-for-real-money")
-NO_DEPOSITS = RECIPE.command("tintype tx parameter entry_deposit")
 PAY_IN = RECIPE.command("tintype tx transfer treasury customer")
 WITHDRAW = RECIPE.command("tintype tx transfer customer treasury")
 SUPPLY = 100_000
@@ -15,12 +14,11 @@ class RealMoney(Books):
     def do(self, line, exit_code=0):
         return self.program(line.removeprefix("tintype "), exit_code)
 
-    def open_bank(self, skip=None):
+    def open_bank(self):
         start, *steps = RECIPE.script("tintype testnet --detach")
         self.program.start_testnet(start.removeprefix("tintype testnet --detach "))
         for line in steps:
-            if line != skip:
-                self.do(line)
+            self.do(line)
 
     def assert_balances(self, after, **expected):
         found = self.balances(f"--min-height {after['height']}")
@@ -43,8 +41,9 @@ class RealMoneyWithoutDeposits(RealMoney):
 
 
 class RealMoneyWithDeposits(RealMoney):
-    def test_with_the_default_deposit_a_withdrawal_needs_one_more_cent(self):
-        self.open_bank(skip=NO_DEPOSITS)
+    def test_with_a_deposit_a_withdrawal_needs_one_more_cent(self):
+        self.open_bank()
+        self.do("tintype tx parameter entry_deposit 0.01EUR")
         self.assert_balances(self.do(PAY_IN), treasury=SUPPLY - 4002, customer=4000)
         self.assertEqual(self.do(WITHDRAW, 3)["error"]["code"], "insufficient_for_deposit")
         self.do("tintype tx transfer treasury customer 0.01EUR")

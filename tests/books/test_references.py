@@ -10,9 +10,6 @@ from dataclasses import replace
 from bookkeeping import Books, address
 from harness.program import ROOT, fetch, request, text_of
 
-from tintype import Client, RefusedError
-from tintype.meaning import REFERENCES_SPACE
-
 
 def at_once(program, lines):
     with ThreadPoolExecutor(len(lines)) as pool:
@@ -39,7 +36,7 @@ class References(Books):
 
     def test_a_repeat_is_free_and_other_operations_are_refused(self):
         program, to = self.program, address("repeat")
-        pay = f"tx transfer alice {to} --reference 'INV/7 ü' "
+        pay = f"tx transfer alice {to} --new-address --reference 'INV/7 ü' "
         self.assertEqual(program(pay + "99999999", 3)["error"]["code"], "insufficient_balance")
         self.assert_has(program("query reference alice 'INV/7 ü'", 3), verified=True)
         first, before = program(pay + "5"), self.balances()
@@ -57,35 +54,12 @@ class References(Books):
         route = f"{program.url('testnet/node0')}/v1/accounts/{self.address_of('alice')}/references/"
         self.assertEqual((place(fetch(route + "INV%2F7%20%C3%BC")), request(route + "x")[0]), (place(first), 404))
 
-    def test_each_form_of_an_absence_says_that_it_does_not_cover_lists(self):
-        program, alice = self.program, self.address_of("alice")
-        rows = self.save("invoices.csv", [(address("supplier"), 8, "INV-8")], "to,amount,reference")
-        program(f"tx pay {rows} --label invoices --from alice")
-        program.write("absent.json", saved := program("query reference alice INV-8 --proof", 3))
-        record = f"{REFERENCES_SPACE} {alice}/INV-8"
-        program.write("record.json", of_record := program(f"query record {record} --proof", 3))
-        url = program.url("testnet/node0")
-        with self.assertRaises(RefusedError) as raised:
-            Client(url).reference(alice, "INV-8")
-        for answer in (
-            saved["error"]["message"],
-            of_record["error"]["message"],
-            program.execute("query reference alice INV-8").stderr.decode(),
-            text_of(program, "verify answer absent.json"),
-            program("verify answer absent.json")["about"],
-            program("verify answer record.json")["about"],
-            request(f"{url}/v1/accounts/{alice}/references/INV-8")[1],
-            raised.exception.message,
-        ):
-            self.assertIn("does not cover payment lists", answer)
-        (advice,) = re.findall("`tintype (.*?)`", saved["error"]["help"])
-        self.assertIn("INV-8", text_of(program, advice.replace("ACCOUNT", "alice")))
-
     def test_racing_senders_all_get_the_one_result(self):
         for amount in ("7", "all"):
             to = address(amount)
             answers = at_once(
-                self.program, [f"tx transfer dave {to} {amount} --reference {amount} {host}" for host in self.hosts]
+                self.program,
+                [f"tx transfer dave {to} {amount} --reference {amount} --new-address {host}" for host in self.hosts],
             )
             self.assertEqual(len(set(map(place, answers))), 1)
             self.assertEqual(sorted(one["repeated"] for one in answers), [False, True, True, True])
@@ -120,7 +94,7 @@ class Lifetime(Books):
     def test_a_reference_outlasts_its_key_its_block_and_its_chain(self):
         program, to = self.program, address("lifetime")
         program.start_testnet("--validators 1 --protocol 10")
-        pay = f"{to} 5 --reference A"
+        pay = f"{to} 5 --reference A --new-address"
         self.assertIn("tintype tx upgrade", program(f"tx transfer alice {pay}", 3)["error"]["help"])
         program("tx upgrade")
         first = program(f"tx transfer alice {pay}")
@@ -182,7 +156,7 @@ class Device(Books):
             host, token = elsewhere(program, name), shutil.copytree(folder / "softhsm", folder / name / "softhsm")
             (folder / f"{name}.conf").write_text(f"directories.tokendir = {token}\n")
             own = replace(program, env=program.env | {"SOFTHSM2_CONF": str(folder / f"{name}.conf")})
-            return lambda: own(f"tx transfer device {to} 1 {host}")
+            return lambda: own(f"tx transfer device {to} 1 --new-address {host}")
 
         payers = [pay_from(name) for name in "ab"]
         for _ in range(8):

@@ -1,14 +1,10 @@
 """Ordinary slips pay no wrong sum, and the advice that they get leads to the right one."""
 
-import json
 import os
-from concurrent.futures import ThreadPoolExecutor
 
-from bookkeeping import Books, address
+from bookkeeping import Books
 from harness.program import text_of
-from harness.proxy import without_paths
 
-REAL = "--reference-column reference"
 # A module with a memory and the empty method `run`.
 PROGRAM = bytes.fromhex(
     "0061736d01000000 010401600000 03020100 0503010001 071002066d656d6f727902000372756e0000 0a040102000b"
@@ -19,63 +15,13 @@ class Slips(Books):
     @classmethod
     def prepare(cls):
         cls.program.start_testnet("--validators 1 --unit USD --decimals 2")
-        cls.program("tx fees --per-kib 10 --collector faucet")
-
-    def pay(self, text, options, exit_code=0):
-        (self.program.folder / "list.csv").write_text(text)
-        return self.program(f"tx pay list.csv {options}", exit_code)
+        cls.program("tx fees --per-kib 0.10USD --collector faucet")
 
     def total(self, text, options=""):
         return self.pay(text, f"--label tried --dry-run {options}")["summary"]["total"]
 
     def refusal(self, text, options=""):
         return "{message}: {help}".format(**self.pay(text, f"--label tried --dry-run {options}", 1)["error"])
-
-    def balance(self, account):
-        return self.program(f"query account {account}")["balance"]
-
-    def test_a_row_whose_reference_was_paid_is_refused(self):
-        to = address("refused")
-        self.program(f"tx transfer alice {to} 5 --reference INV-7")
-        self.program(f"tx transfer bob {to} 100 --reference INV-8")
-        text = f"to,amount,memo,Reference\n{to},5,rent, INV-7\n{to},20,,INV-8"
-        self.assertEqual(self.pay(text, "--label used --dry-run", 3)["summary"]["total"], 20)
-        for status in ("done", "already_done"):
-            results = self.pay(text, "--label used", 3)["results"]
-            self.assertEqual([row["code"] or row["status"] for row in results], ["reference_used", status])
-        self.assertIn("without the option", self.pay(text, f"--label used {REAL}", 3)["error"]["help"])
-        self.assertEqual(self.balance(to), 125)
-
-    def test_real_references_pay_once_in_either_order(self):
-        to = address("either")
-        first = self.program(f"tx transfer alice {to} 5 --reference A")
-        before = self.balance("alice")
-        text = f"to,amount,reference,memo\n{to},5,A\n{to},20,B,rent"
-        paid = self.pay(text, f"--label real {REAL}")
-        self.assert_has(paid["results"][0], status="already_done", id=first["id"], reference="A")
-        costs = sum(paid["summary"][part] for part in ("total", "fees", "deposits"))
-        self.assertEqual(before - self.balance("alice"), costs)
-        again = self.program(f"tx transfer alice {to} 20 --reference B --memo rent")
-        self.assert_has(again, repeated=True, id=paid["results"][1]["id"])
-        for options in ("--label real", f"--label other {REAL}"):
-            self.assert_has(self.pay(text, options), already_done=2)
-        self.assert_has(self.pay(text.replace(",20,", ",21,"), f"--label more {REAL}", 3), failed=1)
-        self.assertEqual(self.balance(to), 25)
-        self.assertIn("line 2 has the same", self.refusal(text.replace(",B", ",A"), REAL))
-        self.assertIn("empty", self.refusal(text.replace(",B", ","), REAL))
-
-    def test_lists_with_the_same_references_race(self):
-        to = address("race")
-        file = self.save("race.csv", [(to, 1, f"R{row}") for row in range(150)], "to,amount,reference")
-        with ThreadPoolExecutor() as pool:
-            runs = list(pool.map(lambda label: self.program(f"tx pay {file} --label {label} {REAL}"), "xxy"))
-        self.assertEqual((sum(run["done"] for run in runs), self.balance(to)), (150, 150))
-
-    def test_a_failed_row_keeps_its_reference_free(self):
-        text = "to,amount,reference\nbob,1,F1\nbob,2000000,F2\nbob,1,F3"
-        self.assert_has(self.pay(text, f"--label short --from carol --force {REAL}", 3), done=2, failed=1)
-        self.program("testnet fund carol 2000000")
-        self.assert_has(self.pay(text, f"--label short --from carol {REAL}"), done=1, already_done=2)
 
     def test_a_currency_in_its_own_column_rules_out_a_decimal_comma(self):
         self.assertEqual(self.total("to,amount,id,currency\nbob,12,3,USD"), 1200)
@@ -90,82 +36,51 @@ class Slips(Books):
         head = "to,amount,memo\nbob,"
         for cells in ("12,50", "12,5", "$12,50", "12,50 USD", "1,500", "1,234.50", "1 234,50"):
             self.assertIn("ambiguous", self.refusal(head + cells, "--unit USD"), cells)
-        self.assertIn("--trust-columns", self.refusal(head + "12,50"))
+        self.assertIn("--trust-columns", self.refusal(head + "12,50", "--unit USD"))
         self.assertEqual(self.total(head + "12,50", "--unit USD --trust-columns"), 1200)
         self.assertEqual(self.total(head + '"12,50"', "--unit USD"), 1250)
         for cells in ('"12",50', '12,"50"', "12.00,50", "12,2026", "12,3 chairs"):
             self.assertEqual(self.total(head + cells, "--unit USD"), 1200, cells)
 
-    def test_lists_that_release_0_1_4_paid_correctly(self):
+    def test_rows_with_one_reading_are_paid(self):
         for text, options, total in (
-            ("to,amount,id\nbob,1250,1", "", 1250),
-            ("to,amount,id\nbob,50,101", "", 50),
-            ("to,amount,memo\nbob,1250,17", "", 1250),
-            ("to,amount,fee,memo\nbob,1250,0,steel", "", 1250),
-            ("to,amount,memo\nbob,100,101\nbob,2000,102\nbob,45.50,103", "--unit USD", 214550),
-            ("to,amount,reference\nbob,120,101", "--unit USD", 12000),
-            ("to,amount,id\nbob,12,1", "--unit USD", 1200),
-            ("to,currency,amount,month\nbob,USD,12.50,03\nbob,USD,99,03", "", 11150),
-            ("to,currency,amount,memo\nbob,USD,99,03\nbob,USD,12.50,03", "", 11150),
+            ("to,amount,id\nbob,1250,1", "--raw", 1250),
+            ("to,amount,memo\nbob,12,50", "--raw", 12),
+            ("to,amount,fee,memo\nbob,1250,0,steel", "--unit USD", 125000),
+            ("to,amount,memo\nbob,100.00,101\nbob,2000,102\nbob,45.50,103", "--unit USD", 214550),
+            ("to;amount;reference\nbob;120;101", "--unit USD", 12000),
             ("to,amount,currency,invoice_currency\nbob,12.50,USD,EUR", "", 1250),
-            ("to,amount,invoice_currency\nbob,12.50,EUR", "--unit USD", 1250),
-            ("to,amount,memo\nbob,1250,EUR", "", 1250),
-            ('{"to": "bob", "amount": 1250, "asset": "USD"}', "", 1250),
+            ("to,amount,invoice_currency\nbob,12.50 USD,EUR", "", 1250),
+            ('{"to": "bob", "amount": 1250, "asset": "USD"}', "--raw", 1250),
         ):
             with self.subTest(text):
                 self.assertEqual(self.total(text, options), total)
 
-    def test_a_refusal_or_a_warning_has_the_total_under_each_reading(self):
+    def test_a_refusal_has_the_total_under_each_reading(self):
         for text, options, totals in (
             ("to,amount,memo\nbob,12,50\nbob,7,rent\nbob,1,500", "--unit USD", "20.00 USD .* 1,519.50 USD"),
             ('to,amount,memo\nbob,"12,50"\nbob,7,25', "--unit USD", "19.50 USD .* 19.75 USD"),
-            ("to,amount,memo\nbob,12,50", "", "0.12 USD .* 12.50 USD .* --unit USD"),
+            ("to,amount,memo\nbob,12,50", "", "0.12 USD .* 12.00 USD: .*--raw.* --unit USD"),
             ("to,amount,memo\nbob,99.95,x\nbob,12,50", "--unit USD", "111.95 USD .* 112.45 USD"),
             ("to,amount,reference\nbob,1,500.00", "--unit USD", "1.00 USD .* 1,500.00 USD"),
-            ("to,amount,memo\nbob,1,500", "", "0.01 USD .* 15.00 USD"),
+            ("to,amount,memo\nbob,1,500", "--raw", "0.01 USD .* 15.00 USD"),
             ("to;amount;unit\nbob;120;USD\nbob;5;USD", "", "1.25 USD .* 125.00 USD"),
             ("to;amount;unit\nbob;120;cents", "--unit USD", "1.20 USD .* 120.00 USD"),
             ('{"to": "bob", "amount": 990, "currency": "USD"}', "", "9.90 USD .* 990.00 USD"),
-        ):
-            self.assertRegex(self.refusal(text, options), f"the total is {totals}")
-        for text, options, totals in (
+            ("to,amount,reference\nbob,120,101", "--unit USD", "120.00 USD .* 120,101.00 USD"),
             ("to,amount,id\nbob,12,50", "--unit USD", "12.00 USD .* 12.50 USD"),
             ('{"to": "bob", "amount": 1250, "asset": "USD"}', "", "12.50 USD .* 1,250.00 USD"),
         ):
-            [warning] = self.pay(text, f"--label tried --dry-run {options}")["summary"]["warnings"]
-            self.assertRegex(warning, f"the total is {totals}")
-
-    def test_two_suppliers_may_use_one_invoice_number(self):
-        first, second = address("first supplier"), address("second supplier")
-        sent = self.program(f"tx transfer alice {first} 5 --reference 1001")
-        text = f"to,amount,reference\n{second},7,1001"
-        self.assert_has(self.pay(text, f"--label strict {REAL}", 3), failed=1)
-        with without_paths(self.program.url("testnet/node0"), sent["id"]) as pruned:
-            unknown = self.pay(f"{text}\n{first},6,1001", f"--label suppliers --node {pruned}", 3)
-        self.assertIn("cannot be determined", unknown["results"][0]["message"])
-        self.assertRegex(unknown["error"]["help"], "^do not send a failed row alone .* again with a --node")
-        paid = self.pay(f"{text}\n{first},6,1001", "--label suppliers", 3)
-        self.assertEqual([row["code"] or row["status"] for row in paid["results"]], ["done", "reference_used"])
-        self.assertRegex(paid["summary"]["warnings"][-1], "row 1: .* the recipient differs")
-        self.assertEqual((self.balance(first), self.balance(second)), (5, 7))
-
-        # Release 0.1.5 failed such a row, and advised paying it by itself.
-        space = f"labels-{self.address_of('alice'):.32}"
-        marker = json.loads(self.program(f"query record {space} list/suppliers")["value"])
-        del marker["reading"]["compares_recipients"]
-        self.program.write("marker.json", marker)
-        self.program(f"tx put {space} list/begun --value-file marker.json")
-        self.assert_has(self.pay(f"{text}\n{first},6,1001", "--label begun", 3), failed=2)
+            self.assertRegex(self.refusal(text, options), f"the total is {totals}")
 
     def test_a_currency_in_another_column(self):
         for column, cell in (("unit", "USD"), ("Währung", "usd"), ("unit", "$"), ("cur", "Dollars")):
             text = f"to;amount;{column}\nbob;120;{cell}"
             self.assertIn("--unit USD", self.refusal(text))
-            self.assertEqual((self.total(text, "--unit USD"), self.total(text, "--trust-columns")), (12000, 120))
-        for cell, options in (("EUR", ""), ("EUR", "--unit USD"), ("cents", "--unit USD")):
+            self.assertEqual((self.total(text, "--unit USD"), self.total(text, "--raw")), (12000, 120))
+        for cell, options in (("EUR", "--raw"), ("EUR", "--unit USD"), ("cents", "--unit USD")):
             self.assertIn("the chain's unit is USD", self.refusal(f"to;amount;unit\nbob;120;{cell}", options))
-        summary = self.pay("to;amount;unit\nbob;120;4B", "--label tried --dry-run")["summary"]
-        self.assertIn("1.20 USD", summary["warnings"][0])
+        self.assertIn("EUR", self.refusal("to,amount,invoice_currency\nbob,12.50,EUR", "--unit USD"))
 
     def test_a_dollar_sign(self):
         for cell in ("$1,234.50 ", " $ 1,234.50", "US$1234.5", "1 234,50 $"):
@@ -179,29 +94,25 @@ class Slips(Books):
     def test_a_list_that_a_release_has_begun_is_finished_as_it_was_read(self):
         program = self.program
         text = "to,amount,memo,unit,reference\nbob,12,50,USD,OLD"
-        self.pay(text.replace("12", '"12"').replace("USD", ""), "--label model")
-        space = f"labels-{self.address_of('alice'):.32}"
-        marker = json.loads(program(f"query record {space} list/model")["value"])
-        marker["reading"].pop("checks_references", None)
-        program.write("marker.json", marker)
-        program(f"tx put {space} list/old --value-file marker.json")
-        program("tx transfer alice bob 1 --reference OLD")
+        self.pay(text.replace(",reference", ",other"), "--label model --raw")
+        self.edit_marker("model", "old", "checks_references", "scale")
+        program("tx transfer alice bob 1USD --reference OLD")
         self.pay(text, "--label old --unit USD", 3)
-        done = self.pay(text, "--label old")
+        done = self.pay(text, "--label old --again")
         self.assert_has(done["results"][0], status="done", amount=12, memo="50")
         self.assertIn("paid all the same", done["summary"]["warnings"][-1])
 
     def test_a_text_may_begin_with_a_hyphen_but_swallows_no_option(self):
-        sent = self.program('tx transfer alice bob 1 --memo "-5% discount" --reference -7')
+        sent = self.program('tx transfer alice bob 1USD --memo "-5% discount" --reference -7')
         self.assert_has(sent, memo="-5% discount", reference="-7")
-        self.program("tx transfer alice bob 1 --memo --dry-run", 2)
+        self.program("tx transfer alice bob 1USD --memo --dry-run", 2)
 
     def test_the_reader_of_csv_may_go_away(self):
         file = self.save("long.csv", [("bob", 1)] * 200)
         reader, writer = os.pipe()
         os.close(reader)
         self.addCleanup(os.close, writer)
-        for line in (f"tx pay {file} --label long", "query statement bob"):
+        for line in (f"tx pay {file} --label long --raw", "query statement bob"):
             self.assertEqual(self.program.execute(f"{line} --csv", stdout=writer).returncode, 0)
 
     def test_an_exported_key_keeps_its_account(self):
@@ -225,14 +136,12 @@ class Slips(Books):
         (program.folder / "empty.wasm").write_bytes(PROGRAM)
         for name in ("shop", "bob", "Carol"):
             program(f"program deploy {name} empty.wasm")
-        program("tx transfer alice shop 5")
+        program("tx transfer alice program:shop 5 --raw")
         refused = program.run(f"tx pay {self.save('shop.csv', [('shop', 2)])} --label shop")[1]
         self.assertIn("`program:shop`", refused["error"]["help"])
-        self.pay("to,amount\nprogram:shop,2", "--label shop")
+        self.pay("to,amount\nprogram:shop,2", "--label shop --raw")
         self.assertEqual((self.balance("shop"), program("query statement shop")["closing"]), (7, 7))
         self.assertEqual(program("query account bob")["address"], self.address_of("bob"))
-        for name in ("shops", "Carol"):
-            self.assertEqual(program(f"tx transfer alice {name} 5", 3)["error"]["code"], "not_found")
 
     def test_a_low_balance_is_shown_in_the_unit(self):
         pay = f"tx pay {self.save('much.csv', [('bob', '90000 USD')])} --label much"

@@ -23,9 +23,9 @@ use books::{
     },
     rows::RowFile,
 };
-use client::{get_prices, get_unit};
+use client::{Client, ProofChecker, Sender, get_prices, get_unit, paths};
 use indicatif::{ProgressBar, ProgressStyle};
-use ledger::{protocol::NEEDS_PROTOCOL_11, transaction::Operation};
+use ledger::{genesis::Genesis, protocol::NEEDS_PROTOCOL_11, transaction::Operation};
 use serde::Serialize;
 use std::{
     io::{self, Write},
@@ -160,14 +160,15 @@ fn send(
     read: impl FnOnce(&Payer<'_>) -> Result<RowList>,
 ) -> Result {
     let (client, out) = (context.current_client()?, context.out);
-    let checker = proof_checker(&context.dir, &client)?;
+    let sender = sender(&client, context)?;
+    let checker = trusted_checker(context, &client, &sender)?;
     let mut nodes = other_nodes(&client, context)?;
     nodes.retain(|other| other.url() != client.url());
     nodes.insert(0, client.clone());
     let payer = Payer {
         key: &signer.key,
         acts_as: signer.acts_as,
-        chain: sender(&client, context)?.chain(),
+        chain: sender.chain(),
         nodes,
         current: 0.into(),
         checker: &checker,
@@ -204,6 +205,20 @@ fn send(
     }
     let text = summary_text(&summary, &account, label, names);
     send_checked((out, args, names), bulk, label, &summary, text)
+}
+
+/// A list believes only proofs. In a folder without a root of trust, they start from the genesis of
+/// the chain that the rows are signed for.
+fn trusted_checker<'a>(context: &Context, client: &'a Client, sender: &Sender) -> Result<ProofChecker<'a>> {
+    let mut checker = proof_checker(&context.dir, client)?;
+    if !checker.has_trust() {
+        let genesis: Genesis = sender.node().get(paths::GENESIS)?;
+        if genesis.chain_id() != sender.chain() {
+            return Err(checker.invalid_answer("its genesis is of another chain").into());
+        }
+        checker = ProofChecker::new(Some(genesis), client);
+    }
+    Ok(checker.allow_unverified(false))
 }
 
 /// The rows are done whatever this finds, so it does not fail the command.
