@@ -209,12 +209,18 @@ fn send(
 
 /// A list believes only proofs. In a folder without a root of trust, they start from the genesis of
 /// the chain that the rows are signed for.
-fn trusted_checker<'a>(context: &Context, client: &'a Client, sender: &Sender) -> Result<ProofChecker<'a>> {
+fn trusted_checker<'a>(
+    context: &Context,
+    client: &'a Client,
+    sender: &Sender,
+) -> Result<ProofChecker<'a>> {
     let mut checker = proof_checker(&context.dir, client)?;
     if !checker.has_trust() {
         let genesis: Genesis = sender.node().get(paths::GENESIS)?;
         if genesis.chain_id() != sender.chain() {
-            return Err(checker.invalid_answer("its genesis is of another chain").into());
+            return Err(checker
+                .invalid_answer("its genesis is of another chain")
+                .into());
         }
         checker = ProofChecker::new(Some(genesis), client);
     }
