@@ -222,7 +222,7 @@ fn trusted_checker<'a>(
                 .invalid_answer("its genesis is of another chain")
                 .into());
         }
-        checker = ProofChecker::new(Some(genesis), client);
+        checker = ProofChecker::new(Some(genesis), client).any_age();
     }
     Ok(checker.allow_unverified(false))
 }
