@@ -1,13 +1,10 @@
-// Checks a node's description of a block against its verified header, and keeps the last blocks.
+// Checks a node's description of a block against its verified header.
 
 import { withoutProof } from './entries.js';
 import { invalid } from './error.js';
 import { headerHash } from './light.js';
 import { isSent } from './meaning.js';
 import { asExecuted, isInBlock, readContent, verifyTransactions } from './transaction.js';
-
-/** Blocks that stay in memory, because somebody may ask for more of their transactions. */
-const BLOCKS_MAX = 4;
 
 /**
  * `name` and `details` say what was requested. Without a `header`, nothing is verified.
@@ -28,22 +25,4 @@ export async function checkedBlock(answer, header, name, details) {
   block.transactions_detail &&= found.map((one) => asExecuted(one, block));
   block.sent_transactions = block.transactions_detail?.filter(isSent).length;
   return block;
-}
-
-/**
- * Who asks for several transactions of one block verifies it once. `mark` is its hash or time, because a
- * chain that went back has other blocks at the same heights.
- * @type {<B>(read: (height: number) => Promise<B>) => (height: number, mark: string | number) => Promise<B>}
- */
-export function cachedBlocks(read) {
-  const blocks = new Map();
-  return (height, mark) => {
-    const name = `${height} ${mark}`;
-    if (blocks.has(name)) return blocks.get(name);
-    const block = read(height);
-    blocks.set(name, block);
-    block.catch(() => blocks.delete(name));
-    if (blocks.size > BLOCKS_MAX) blocks.delete([...blocks.keys()][0]);
-    return block;
-  };
 }

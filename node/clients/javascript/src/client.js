@@ -1,33 +1,42 @@
 // Reads the chain from several nodes, and verifies the answers.
 // The file is long because it is one public class, with a method for each kind of read.
 
-import { cachedBlocks, checkedBlock } from './block.js';
+import { checkAge, MAX_AGE_MS, maxAgeOf } from './age.js';
+import { checkedBlock } from './block.js';
 import { mostTelling, newerNodes } from './choice.js';
 import { Endpoint, endpointsOf } from './endpoint.js';
 import { readEntry, readPage, source } from './entries.js';
-import { invalid, TintypeError } from './error.js';
+import { TintypeError } from './error.js';
 import { follow } from './events.js';
+import { FOR_SENDERS } from './evidence.js';
 import { Freshness } from './freshness.js';
 import { hasCryptography } from './hash.js';
 import { toHex } from './hex.js';
 import { despitePruning, joinPages } from './history.js';
-import { escape, genesisIn, query, request } from './http.js';
+import { genesisIn, query, request } from './http.js';
 import { readIdentity } from './identity.js';
-import { asRequest, checkOptions, hasAll, isMapped, unicode } from './input.js';
+import { withPaths } from './inclusion.js';
+import { asRequest, checkOptions, flag, hasAll, isMapped, nodeUrl, unicode } from './input.js';
 import { rangeQuery, readRange } from './key-range.js';
-import { checkpointIn, headerHash, LightClient, trustBlock, trustGenesis } from './light.js';
-import { usesPrograms, withFacts } from './meaning.js';
+import { checkpointIn, headerHash } from './light.js';
+import { checkedHistory, lookUp, lookUpReceipt } from './lookup.js';
+import { resultSeen } from './notes.js';
 import { addressOrPrefix, digitsOf, historyOf, isPrefix, pathOf } from './paths.js';
 import { contradicts, headOf } from './position.js';
-import { concernsByProgram, methodName, programAddress, programFailure, programName, programsAmong, queryArguments, receiptIn, withExactJson } from './programs.js';
+import { methodName, programAddress, programFailure, programName, programsAmong, queryArguments, withExactJson } from './programs.js';
 import { AT_ONE_NODE, isAbsence, readReference, readUnit } from './references.js';
 import { readerOf, saveProof } from './save-proof.js';
 import { checkKey, Sender } from './sender.js';
 import { momentText, readStatement } from './statement.js';
-import { asExecuted, concerns, isInBlock, readContent } from './transaction.js';
+import { Verifier } from './verifier.js';
 
 /** @typedef {import('./endpoint.js').Target} Target */
-/** @typedef {{ height: number, state_root: string, verified: boolean }} Source the state that an answer comes from */
+/** @typedef {import('./entries.js').CheckedNode} CheckedNode */
+/** @typedef {import('./age.js').Duration} Duration */
+/**
+ * The state that an answer comes from. `time` is that of its block, in milliseconds since 1970. The genesis state has none.
+ * @typedef {{ height: number, state_root: string, time: number | null, verified: boolean }} Source
+ */
 /** @typedef {{ address: string, name: string | null, balance: bigint, nonce: number, entries: number, deposit: number }} Account */
 /** @typedef {{ space: string, owner: string, writers: string[], changes: number, deposit: number, records: number }} Space */
 /**
@@ -49,10 +58,11 @@ import { asExecuted, concerns, isInBlock, readContent } from './transaction.js';
  *   last_valid?: number, verified: boolean }} TransactionStatus
  */
 /**
- * @typedef {{ minHeight?: number }} Fresh `minHeight` refuses answers from a state before this
- *   height
+ * `minHeight` refuses answers from a state before this height. `maxAge` refuses a read of the present
+ * from an older block, by default one minute.
+ * @typedef {{ minHeight?: number, maxAge?: Duration }} Fresh
  */
-/** @typedef {{ height?: number, minHeight?: number }} AtHeight */
+/** @typedef {Fresh & { height?: number }} AtHeight */
 /** @typedef {AtHeight & { after?: string | null, limit?: number }} PageOptions `after` is `next_after` of the page before */
 
 /** @typedef {import('./programs.js').Receipt} Receipt */
@@ -61,34 +71,48 @@ import { asExecuted, concerns, isInBlock, readContent } from './transaction.js';
 /** @typedef {import('./statement.js').Statement} Statement */
 /** @typedef {import('./statement.js').StatementLine} StatementLine */
 
+const FRESH = ['minHeight', 'maxAge'];
+
 /** The paths that answer from the newest state, unless they name a height. */
 const STATE_PATH = /^\/v1\/(accounts|spaces|validators|parameters|members)\b(?!.*[?&]height=)/;
 
 /** Reads one chain. If a node does not answer, lacks the data, or answers wrongly, the next one is asked. */
 export class Client {
-  #trust;
-  /** @type {Promise<LightClient> | undefined} */
-  #light;
+  /** @type {Verifier | undefined} */
+  #verifier;
+  #allowsUnverified;
+  /** @type {import('./evidence.js').SenderAccess | undefined} */
+  #senderAccess;
   /** @type {Map<string, Sender>} */
   #senders = new Map();
-  #blockAt = cachedBlocks((height) => this.block(height));
   #minHeight;
+  #maxAge_ms;
+  /** The URLs of the nodes whose blocks may have any age. */
+  #spaceFollowers;
   #endpoints;
   #freshness = new Freshness(this, (node, head, written) => this.#hasGoneBack(node, head, written));
 
   /**
    * @param {string | URL | (string | URL)[]} [nodes] URLs of nodes. By default the one that the
    *   page comes from. A `USER:PASSWORD@` in one is for its proxy
-   * @param {Fresh & { trust?: string, token?: import('./endpoint.js').Tokens | null }} [options] `trust` is the text of the genesis
-   *   file, or a block as `HEIGHT:HASH`. Answers are verified from there on. Without it, nothing is verified. `token` is
-   *   that of the only node, or an object with one for each URL
+   * @param {Fresh & { trust?: string, unverified?: boolean, spaceFollowers?: (string | URL)[],
+   *   token?: import('./endpoint.js').Tokens | null }} [options] `trust` is the text of the genesis
+   *   file, or a block as `HEIGHT:HASH`. Answers are verified from there on. Without it, reads fail unless
+   *   `unverified` is true. `token` is that of the only node, or an object with one for each URL.
+   *   `spaceFollowers` are those of `nodes` that follow only some spaces. They are as old as their snapshots, so `maxAge` does not apply
    */
   constructor(nodes = '', options = {}) {
-    checkOptions(options, hasAll(options, ['trust']) ? ['trust', 'minHeight'] : ['trust', 'token', 'minHeight']);
-    const { trust, token, minHeight } = options;
+    checkOptions(options, hasAll(options, ['trust']) ? ['trust', ...FRESH] : ['trust', 'unverified', 'spaceFollowers', 'token', ...FRESH]);
+    const { trust, unverified, spaceFollowers, token, minHeight, maxAge } = options;
     this.#endpoints = asRequest(() => endpointsOf([nodes].flat(), token));
     this.nodes = this.#endpoints.map(({ url }) => url);
-    this.#trust = trust == null ? undefined : asRequest(() => unicode('trust', trust).trim());
+    if (trust != null) this.#verifier = new Verifier(this, asRequest(() => unicode('trust', trust).trim()));
+    this.#allowsUnverified = asRequest(() => flag('unverified', unverified));
+    this.#maxAge_ms = maxAgeOf(maxAge, MAX_AGE_MS);
+    this.#spaceFollowers = asRequest(() => [spaceFollowers ?? []].flat().map(nodeUrl));
+    if (this.#spaceFollowers.some((url) => !this.nodes.includes(url))) {
+      throw new TintypeError('bad_request', 'spaceFollowers has a URL that is not among the nodes', 'give it in both lists');
+    }
     this.#minHeight = Number(minHeight ?? 0);
   }
 
@@ -136,6 +160,35 @@ export class Client {
     return this.#freshness.ask(height == null ? { minHeight: least, heightOf } : { minHeight: least, heightOf: () => Infinity, isPast: true }, attempt);
   }
 
+  /**
+   * Like `#askFresh`, for a read that is verified unless the caller has chosen otherwise.
+   * @type {<T>(options: AtHeight, read: (from: CheckedNode) => Promise<T>, heightOf?: (answer: any) => number | null) => Promise<T>}
+   */
+  #read(options, read, heightOf) {
+    const max_ms = this.#maxAgeIn(options);
+    if (this.#verifying() || this.#allowsUnverified) return this.#askFresh(options, (node) => read(this.#checked(node, max_ms)), heightOf);
+    const [why, remedy] = this.#verifier
+      ? ['this page may not use cryptography', 'open it over HTTPS, or from localhost']
+      : ['the client has no root of trust', "pass the text of the chain's genesis.json as `trust`; get that file from somebody whom you trust"];
+    throw new TintypeError('unverified', `cannot verify the answer: ${why}`, `${remedy}. To take the word of the nodes, pass \`unverified: true\` to the client`);
+  }
+
+  /** @type {(options: Fresh) => number} */
+  #maxAgeIn({ maxAge }) {
+    return maxAgeOf(maxAge, this.#maxAge_ms);
+  }
+
+  /**
+   * Checks the age of a node's block, for an answer that has no header of its own.
+   * @type {(from: CheckedNode, options: Fresh, height: number) => Promise<void>}
+   */
+  async #checkAgeAt({ node, verifyHeader }, options, height) {
+    const max_ms = this.#maxAgeIn(options);
+    if (max_ms === Infinity || this.#spaceFollowers.includes(`${node}`)) return;
+    const block = height > 0 ? await request(node, `/v1/light/${Number(height)}`) : null;
+    await checkAge(node, block && ((await verifyHeader(block, height, true)) ?? block.header), max_ms);
+  }
+
   /** Later reads answer from this block or a newer one. Senders call this. @type {(block: import('./position.js').Position) => void} */
   noteWrite(block) {
     this.#freshness.wrote(block);
@@ -147,11 +200,12 @@ export class Client {
    *   import('./position.js').Position) => Promise<boolean>}
    */
   async #hasGoneBack(node, { height }, written) {
-    if (!this.#canVerify()) return true;
+    const verifier = this.#verifying();
     // The newest verified header may be one of the lost blocks.
-    this.#light = undefined;
-    const header = await this.#verifyHeader(node, await request(node, `/v1/light/${height}`), { height });
-    return header !== null && contradicts(written, { ...header, hash: await headerHash(header) });
+    (verifier ?? (this.#senderAccess && this.#senderAccess.reader.#verifier))?.reset();
+    if (!verifier) return true;
+    const header = await verifier.verifyHeader(node, await request(node, `/v1/light/${height}`), height);
+    return contradicts(written, { ...header, hash: await headerHash(header) });
   }
 
   /** Requests a path of the API. Nothing is verified. @type {(path: string) => Promise<any>} */
@@ -165,8 +219,8 @@ export class Client {
    * @returns {Promise<{ height: number, private: boolean, members: string[], names?: Record<string, string>, verified: boolean }>}
    */
   async members(/** @type {Fresh} */ options = {}) {
-    checkOptions(options, ['minHeight']);
-    return { ...(await this.#askFresh({ minHeight: options.minHeight }, (node) => request(node, '/v1/members'))), verified: false };
+    checkOptions(options, FRESH);
+    return { ...(await this.#readUnproven(options, '/v1/members')), verified: false };
   }
 
   /**
@@ -210,7 +264,6 @@ export class Client {
 
   /**
    * The transaction that an account has applied under a reference. The error is `not_found` if there is none.
-   * This does not cover payment lists, which record a reference only with `tx pay --reference-column`.
    */
   async reference(/** @type {string} */ account, /** @type {string} */ text, /** @type {AtHeight} */ at = {}) {
     return this.#readState(at, (ask) => readReference(ask, account, text));
@@ -259,15 +312,15 @@ export class Client {
   async range(space, options = {}) {
     const [path, keys, { height }] = [pathOf(space), rangeQuery(options), options];
     if (!path) throw new TintypeError('bad_request', 'no URL can name this space', 'use `records`');
-    return this.#askFresh(options, async (node) => {
+    return this.#read(options, async ({ node, verifyHeader }) => {
       const answer = await request(node, `${path}/range${keys}`).catch(async (error) => {
         // This proves that there is no such space.
-        if (error.details.absence) await this.space(space, { height });
+        if (error.details.absence) await this.space(space, { height, maxAge: options.maxAge });
         throw error;
       });
-      const header = await this.#verifyHeader(node, answer, { height });
+      const header = await verifyHeader(answer, height);
       const page = await readRange(answer, header?.state_root, space, options);
-      return { height: answer.height, state_root: answer.state_root, verified: false, ...source(header), ...page };
+      return { height: answer.height, state_root: answer.state_root, ...source(header, answer), ...page };
     });
   }
 
@@ -279,10 +332,10 @@ export class Client {
    */
   async program(name, at = {}) {
     const address = await programAddress(asRequest(() => programName(name)));
-    const { value, height, state_root, verified } = await this.record(`program/${address}`, 'program', at).catch((error) => {
+    const { value, height, state_root, time, verified } = await this.record(`program/${address}`, 'program', at).catch((error) => {
       throw error.code === 'not_found' ? new TintypeError(error.code, `there is no program ${name}`, 'check its name', error.details) : error;
     });
-    return { name, address, ...JSON.parse(`${value}`), height, state_root, verified };
+    return { name, address, ...JSON.parse(`${value}`), height, state_root, time, verified };
   }
 
   /**
@@ -299,15 +352,15 @@ export class Client {
    * @param {string} method
    * @param {unknown} [given] the arguments
    * @param {Fresh & { caller?: string }} [options]
-   * @returns {Promise<Source & Pick<Receipt, 'result' | 'fuel' | 'events'>>}
+   * @returns {Promise<Omit<Source, 'time'> & Pick<Receipt, 'result' | 'fuel' | 'events'>>}
    */
   async query(program, method, given, options = {}) {
-    checkOptions(options, ['caller', 'minHeight']);
+    checkOptions(options, ['caller', ...FRESH]);
     const path = asRequest(() => {
       const caller = options.caller == null ? null : readIdentity('tt', options.caller, 'caller');
       return `/v1/programs/${programName(program)}/query/${methodName(method)}${query({ arguments: queryArguments(given), caller })}`;
     });
-    const { error, ...answer } = await this.#askFresh(options, (node) => request(node, path));
+    const { error, ...answer } = await this.#readUnproven(options, path);
     if (error) throw programFailure({ error, fuel: answer.fuel }, { height: answer.height });
     return { ...withExactJson(answer), verified: false };
   }
@@ -317,18 +370,7 @@ export class Client {
    * @returns {Promise<Receipt & { height: number, verified: boolean }>}
    */
   async receipt(/** @type {string} */ id, /** @type {Fresh} */ options = {}) {
-    /** @type {any} */
-    const { id: full, height, block_hash, operations, verified } = await this.transaction(id, options);
-    if (!height || (operations && !usesPrograms(operations))) {
-      throw new TintypeError('not_found', `the transaction has no receipt: ${height ? 'it uses no program' : 'it is in no block'}`);
-    }
-    const { transactions } = await this.#blockAt(height, block_hash);
-    return this.ask(async (url) => {
-      const node = this.endpoint(url);
-      const { receipt } = await request(node, `/v1/transactions/${full}`);
-      const page = await readContent(await request(node, `/v1/transactions/${escape(receipt.page)}`));
-      return { ...receiptIn(page, transactions, full), height, verified };
-    });
+    return this.#lookUp(id, options, lookUpReceipt);
   }
 
   /**
@@ -339,38 +381,28 @@ export class Client {
    */
   async block(name = 'latest', options = {}) {
     if (isMapped(arguments)) options = {};
-    checkOptions(options, ['details', 'minHeight']);
+    checkOptions(options, ['details', ...FRESH]);
     const { details, minHeight } = options;
     name = digitsOf('a block', `${name}`, /^(latest|\d{1,20}|[0-9a-f]{8,64})$/);
-    const read = async (/** @type {Target} */ node) => {
+    const read = async (/** @type {CheckedNode} */ { node, verifyHeader }) => {
       const answer = await request(node, `/v1/blocks/${name}${query({ details })}`);
-      const header = await this.#verifyHeader(node, answer, { past: name !== 'latest' });
+      const header = await verifyHeader(answer, undefined, name !== 'latest');
       return checkedBlock(answer, header, name, details);
     };
-    return this.#askFresh({ minHeight }, read, ({ height }) => (name === 'latest' ? height : Infinity));
+    return this.#read({ minHeight, maxAge: Infinity }, read, ({ height }) => (name === 'latest' ? height : Infinity));
   }
 
   /** @returns {Promise<TransactionStatus>} */
   async transaction(/** @type {string} */ id, /** @type {Fresh} */ options = {}) {
     if (isMapped(arguments)) options = {};
-    checkOptions(options, ['minHeight']);
-    id = digitsOf('the id of a transaction', id, /^[0-9a-f]{8,64}$/);
-    const read = async (/** @type {Target} */ node) => {
-      const { receipt: _, outcome: _outcome, ...answer } = await readContent(await request(node, `/v1/transactions/${id}`));
-      if (!answer.height || !this.#canVerify()) return { ...answer, verified: false };
-      const block = await this.#blockAt(answer.height, answer.block_hash);
-      const { height, hash, time, transactions, outcomes } = block;
-      const index = transactions.indexOf(answer.id);
-      if (index < 0 || !answer.id.startsWith(id)) throw invalid('the transaction is not in this block');
-      const code = outcomes[index] === 'applied' ? null : outcomes[index];
-      return withFacts({ ...asExecuted(answer, block), status: code ? 'failed' : 'committed', code, height, block_hash: hash, time, index, verified: true });
-    };
-    return this.#askFresh({ minHeight: options.minHeight }, read, ({ height }) => (height ? Infinity : null));
+    const found = await this.#lookUp(id, options, async (...asked) => (await lookUp(...asked)).found);
+    if (found.height) resultSeen(this, found.id);
+    return found;
   }
 
   /**
    * The transactions of an account, a space or a record, newest first. `before` is `next` of the page before. Each one is verified with its
-   * block, unless `verify` is false. That none is missing is the word of the node. `past` adds the chains that this one continues.
+   * path, unless `verify` is false. That none is missing is the word of the node. `past` adds the chains that this one continues.
    * What one node lacks comes from the others. With only `space`, `failed` adds the failed calls of its program.
    * @param {{ account: string } | { space: string, key?: string | Uint8Array }} of
    * @param {Fresh & { before?: string | null, limit?: number, verify?: boolean, past?: boolean, failed?: boolean }} [page]
@@ -379,32 +411,22 @@ export class Client {
    */
   async history(of, page = {}) {
     if (isMapped(arguments)) page = {};
-    checkOptions(page, ['before', 'limit', 'verify', 'past', 'failed', 'minHeight']);
-    const { verify = true, before, limit, past, failed, minHeight } = page;
+    checkOptions(page, ['before', 'limit', 'verify', 'past', 'failed', ...FRESH]);
+    const { verify = true, before, limit, past, failed, minHeight, maxAge } = page;
     const { account } = /** @type {any} */ (of) ?? {};
-    if (isPrefix(account)) of = { ...of, account: (await this.account(account, { minHeight })).address };
+    if (isPrefix(account)) of = { ...of, account: (await this.account(account, { minHeight, maxAge: Infinity })).address };
     const { subject, read } = historyOf(of);
     // What is before the trusted block cannot be verified.
-    const start = verify && this.#canVerify() ? (await this.#startLight()).start.header.height : Infinity;
+    const start = (verify ? (await this.#verifying()?.start())?.header.height : undefined) ?? Infinity;
     const readFrom = despitePruning(async (node, position, signal) => {
-      const answer = await read(node, { before: position, limit, past: past || null, failed: failed || null }, signal);
-      const transactions = [];
-      for (let one of await Promise.all(answer.transactions.map(readContent))) {
-        const verified = !start || one.height >= start;
-        if (verified) {
-          const block = await this.#blockAt(one.height, one.time);
-          one = asExecuted(one, block);
-          const isAbout = async () => concerns(one, subject) || concernsByProgram(one, { ...subject, failed }, () => this.receipt(one.id));
-          if (!isInBlock(one, block) || !(await isAbout())) throw invalid('a transaction does not match its block');
-        }
-        transactions.push({ ...one, verified });
-      }
-      return { ...answer, transactions };
+      const ask = (/** @type {true | null} */ proof) => read(node, { before: position, limit, past: past || null, failed: failed || null, proof }, signal);
+      return checkedHistory(this.#checked(node, Infinity), await (start === Infinity ? ask(null) : withPaths(ask)), { ...subject, failed }, start);
     });
-    return this.#askFresh({ minHeight }, async (node) => {
+    return this.#read({ minHeight }, async (from) => {
       // The index of a history can lag behind the node's blocks.
-      const head = before ? 0 : (await headOf(node)).height;
-      return joinPages(await readFrom(node, before), { before, limit, head }, this.#others(node), readFrom);
+      const head = before ? 0 : (await headOf(from.node)).height;
+      const [first] = await Promise.all([readFrom(from.node, before), before || this.#checkAgeAt(from, { maxAge }, head)]);
+      return joinPages(first, { before, limit, head }, this.#others(from.node), readFrom);
     });
   }
 
@@ -420,21 +442,24 @@ export class Client {
    */
   async statement(account, since, until, options = {}) {
     if (isMapped(arguments)) since = until = null;
-    checkOptions(options, ['minHeight']);
-    const { minHeight } = options;
+    checkOptions(options, FRESH);
+    const { minHeight, maxAge } = options;
     const period = { since: momentText('since', since), until: momentText('until', until) };
-    if (isPrefix(account)) account = (await this.account(account, { minHeight })).address;
+    if (isPrefix(account)) account = (await this.account(account, { minHeight, maxAge: Infinity })).address;
     const address = asRequest(() => readIdentity('tt', account, 'the account'));
-    const start = this.#canVerify() ? (await this.#startLight()).start.header.height : 0;
-    const genesis = this.#canVerify() && start === 0 ? genesisIn(`${this.#trust}`) : undefined;
-    const read = async (/** @type {Target} */ node) => {
+    const start = (await this.#verifying()?.start())?.header.height ?? 0;
+    const genesis = this.#verifying() && this.#genesis();
+    const read = async (/** @type {CheckedNode} */ from) => {
       // A period that ends at a time does not show whether the node is behind.
-      const { height } = await headOf(node);
-      const others = this.#others(node).map((other) => this.#checked(other));
+      const { height } = await headOf(from.node);
+      const others = this.#others(from.node).map((other) => this.#checked(other, Infinity));
       const least = Math.max(Number(minHeight ?? 0), this.#minHeight, this.#freshness.written?.height ?? 0);
-      return { height, statement: await readStatement(this.#checked(node), others, { address, ...period, genesis, start }, least) };
+      const statement = await readStatement(from, others, { address, ...period, genesis, start }, least);
+      // Only a period that can still grow is a read of the present. Another node may have supplied its end.
+      if (!statement.closed) await this.ask((url) => this.#checkAgeAt(this.#checked(this.endpoint(url), Infinity), { maxAge }, statement.until));
+      return { height, statement };
     };
-    return (await this.#askFresh({ minHeight }, read)).statement;
+    return (await this.#read({ minHeight, maxAge: Infinity }, read)).statement;
   }
 
   /**
@@ -447,11 +472,11 @@ export class Client {
   async saveProof(of, at = {}) {
     const read = readerOf(of);
     const isOfState = !('transaction' in of || 'block' in of);
-    checkOptions(at, isOfState ? ['height', 'minHeight'] : ['minHeight']);
+    checkOptions(at, isOfState ? ['height', ...FRESH] : FRESH);
     const [height, isLatest] = [isOfState ? at.height : undefined, isOfState || ('block' in of && of.block === 'latest')];
-    const genesis = this.#trust === undefined || checkpointIn(this.#trust) ? undefined : genesisIn(this.#trust);
-    const save = (/** @type {Target} */ node) => saveProof(this.#checked(node), read, height, genesis);
-    return (await this.#askFresh({ height, minHeight: at.minHeight }, save, (saved) => (isLatest ? saved.height : Infinity))).text;
+    const save = (/** @type {CheckedNode} */ from) => saveProof(from, read, height, this.#genesis());
+    const options = { height, minHeight: at.minHeight, maxAge: isOfState ? at.maxAge : Infinity };
+    return (await this.#read(options, save, (saved) => (isLatest ? saved.height : Infinity))).text;
   }
 
   /** Follows the events of the chain. @param {import('./events.js').EventOptions} [options] */
@@ -470,42 +495,66 @@ export class Client {
 
   /** The id of the chain: that of the trusted genesis or block, or else the one that a node names. @type {() => Promise<string>} */
   async chain() {
-    return this.#canVerify() ? (await this.#startLight()).start.header.chain : (await this.get('/v1/status')).chain_id;
+    return (await this.#verifying()?.start())?.header.chain ?? (await this.get('/v1/status')).chain_id;
   }
 
-  #canVerify() {
-    return this.#trust !== undefined && hasCryptography();
+  /** @returns {import('./evidence.js').SenderAccess} */
+  [FOR_SENDERS]() {
+    if (this.#senderAccess) return this.#senderAccess;
+    const reader = new Client([], { maxAge: Infinity, minHeight: this.#minHeight });
+    Object.defineProperty(reader, 'nodes', { get: () => this.nodes, set: (nodes) => (this.nodes = nodes) });
+    reader.endpoint = (url) => this.endpoint(url);
+    reader.#freshness = this.#freshness;
+    reader.#verifier = this.#verifier ?? new Verifier(this);
+    const checked = (/** @type {string} */ url) => reader.#checked(this.endpoint(url), Infinity);
+    return (this.#senderAccess = { reader, checked, isTrusted: this.#verifier !== undefined });
   }
 
-  /** @type {() => Promise<LightClient>} */
-  #startLight() {
-    const start = async (trust = '') => {
-      const block = checkpointIn(trust);
-      if (!block) return trustGenesis(genesisIn(trust));
-      return this.ask(async (node) => trustBlock(block.hash, await request(this.endpoint(node), `/v1/light/${block.height}`)));
+  /** The verifier, if there is a root of trust and the page may use cryptography. */
+  #verifying() {
+    return hasCryptography() ? this.#verifier : undefined;
+  }
+
+  /** The trusted genesis, unless the client trusts a block or nothing. */
+  #genesis() {
+    const trust = this.#verifier?.trust;
+    return trust === undefined || checkpointIn(trust) ? undefined : genesisIn(trust);
+  }
+
+  /** `max_ms` limits the age of a header for which no height was requested. @type {(node: Target, max_ms: number) => CheckedNode} */
+  #checked(node, max_ms) {
+    /** @type {CheckedNode['verifyHeader']} */
+    const verifyHeader = async (answer, height, past) => {
+      const header = (await this.#verifying()?.verifyHeader(node, answer, height, past)) ?? null;
+      if (height == null && !this.#spaceFollowers.includes(`${node}`)) await checkAge(node, header ?? answer.header, max_ms);
+      return header;
     };
-    this.#light ??= start(this.#trust).then((trusted) => new LightClient(trusted));
-    // A node that does not answer now may answer later.
-    this.#light.catch(() => (this.#light = undefined));
-    return this.#light;
+    return { node, verifyHeader };
+  }
+
+  /** Reads an answer about the present that no proof covers. @type {(options: Fresh, path: string) => Promise<any>} */
+  #readUnproven({ minHeight, maxAge }, path) {
+    return this.#read({ minHeight }, async (from) => {
+      const answer = await request(from.node, path);
+      await this.#checkAgeAt(from, { maxAge }, answer.height);
+      return answer;
+    });
   }
 
   /**
-   * The verified header of an answer, or null if there is nothing to verify it with.
-   * @type {(node: Target, answer: any, wanted: { height?: number, past?: boolean }) => Promise<import('./light.js').Header | null>}
+   * A transaction in a block stays there, but a node with an old block may lack it.
+   * @type {(id: string, options: Fresh, read: (from: CheckedNode, id: string, verify: boolean) => Promise<any>) => Promise<any>}
    */
-  async #verifyHeader(node, { header, certificate }, { height, past }) {
-    if (!this.#canVerify()) return null;
-    if (!header || !certificate) throw new TintypeError('unverified', 'the answer has no certificate', 'ask for another height');
-    const light = await this.#startLight();
-    const verified = await light[past ? 'verifyWithPast' : 'verify'](header, certificate, (needed, query = '') => request(node, `/v1/light/${needed}${query}`));
-    if (height != null && Number(height) !== verified.height) throw invalid('it is for another height than requested');
-    return verified;
-  }
-
-  /** @type {(node: Target) => import('./entries.js').CheckedNode} */
-  #checked(node) {
-    return { node, verifyHeader: (answer, height, past) => this.#verifyHeader(node, answer, { height, past }) };
+  #lookUp(id, options, read) {
+    checkOptions(options, FRESH);
+    const { minHeight, maxAge } = options;
+    const digits = digitsOf('the id of a transaction', id, /^[0-9a-f]{8,64}$/);
+    const readFrom = (/** @type {CheckedNode} */ from) =>
+      read(from, digits, this.#verifying() !== undefined).catch(async (error) => {
+        if (error.code === 'not_found' && this.#maxAgeIn(options) < Infinity) await this.#checkAgeAt(from, options, (await headOf(from.node)).height);
+        throw error;
+      });
+    return this.#read({ minHeight, maxAge }, readFrom, ({ height }) => (height ? Infinity : null));
   }
 
   /** @type {(path: string | null, name: import('./state.js').Name, at: AtHeight) => Promise<any>} */
@@ -524,7 +573,7 @@ export class Client {
       const wanted = { minHeight: height + 1, heightOf: (/** @type {any} */ answer) => answer.height };
       for (const node of await newerNodes(this.nodes.map((url) => this.endpoint(url)), height)) {
         try {
-          return await read((ask) => this.#freshness.askOne(node, wanted, () => ask(this.#checked(node))));
+          return await read((ask) => this.#freshness.askOne(node, wanted, () => ask(this.#checked(node, this.#maxAgeIn(at)))));
         } catch (other) {
           if (other instanceof TintypeError && isAbsence(other)) throw other;
         }
@@ -535,9 +584,9 @@ export class Client {
 
   /** @type {(at: AtHeight) => import('./references.js').AskState} */
   #askState(at) {
-    checkOptions(at, ['height', 'minHeight']);
+    checkOptions(at, ['height', ...FRESH]);
     const { height } = at;
-    return (read) => this.#askFresh(at, (node) => read(this.#checked(node), height));
+    return (read) => this.#read(at, (from) => read(from, height));
   }
 
   /**
@@ -545,8 +594,8 @@ export class Client {
    *   PageOptions) => Promise<any>}
    */
   async #page(path, list, space, page) {
-    checkOptions(page, ['height', 'minHeight', 'after', 'limit']);
+    checkOptions(page, ['height', ...FRESH, 'after', 'limit']);
     const { height, after, limit } = page;
-    return this.#askFresh(page, (node) => readPage(this.#checked(node), path, list, space, { height, after, limit }));
+    return this.#read(page, (from) => readPage(from, path, list, space, { height, after, limit }));
   }
 }

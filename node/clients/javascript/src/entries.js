@@ -37,7 +37,7 @@ export async function readEntry(from, path, name, height) {
     const { code = 'not_found', message = 'there is no such entry', help } = missing ?? {};
     throw new TintypeError(code, message, help, { verified: header !== null, height: (header ?? answer).height });
   }
-  return { ...withoutProof(answer), ...entry, ...source(header) };
+  return { ...withoutProof(answer), ...entry, ...source(header, answer) };
 }
 
 /**
@@ -49,20 +49,21 @@ export async function readPage(from, path, list, space, page) {
   if (!path) return recordsByPlace(from.node, await stateAt(from, height), space, page);
   const answer = await request(from.node, path + query({ height, after, limit, proof: true }));
   const header = await from.verifyHeader(answer, height);
-  if (!header) return { ...withoutProof(answer), verified: false };
+  if (!header) return { ...withoutProof(answer), ...source(null, answer) };
   const { entries, next_after } = await provenPage(header.state_root, list, space, after, answer.proof);
-  return { [list]: entries.map((entry, index) => ({ ...answer[list][index], ...entry })), next_after, ...source(header) };
+  return { [list]: entries.map((entry, index) => ({ ...answer[list][index], ...entry })), next_after, ...source(header, answer) };
 }
 
 /** The state of a height, or the newest one. @type {(from: CheckedNode, height?: number) => Promise<Source>} */
 async function stateAt({ node, verifyHeader }, height) {
   const answer = await request(node, `/v1/light/${height ?? 'latest'}`);
   const header = await verifyHeader(answer, height);
-  return { height: answer.header.height, state_root: answer.header.state_root, verified: false, ...source(header) };
+  return { height: answer.header.height, state_root: answer.header.state_root, ...source(header, answer) };
 }
 
 /** @type {(answer: any) => any} */
 export const withoutProof = ({ proof: _proof, header: _header, certificate: _certificate, ...answer }) => answer;
 
-/** @type {(header: Header | null) => Partial<Source>} */
-export const source = (header) => (header ? { height: header.height, state_root: header.state_root, verified: true } : { verified: false });
+/** @type {(header: Header | null, answer: any) => Partial<Source> & Pick<Source, 'time' | 'verified'>} */
+export const source = (header, answer) =>
+  header ? { height: header.height, state_root: header.state_root, time: header.time, verified: true } : { time: answer.header?.time ?? null, verified: false };

@@ -20,15 +20,21 @@ const PAUSE_MAX_MS = 250;
 /** The errors that a node may have only because it is behind. */
 const ABSENT = /^(not_found|future_height)$/;
 
-/** @type {<T>(read: () => Promise<T>) => Promise<T>} */
+/**
+ * Repeats a read while a node lacks a height. A node whose block is too old will not catch up that soon.
+ * @type {<T>(read: (watch: (error: any) => never) => Promise<T>) => Promise<T>}
+ */
 async function repeatWhileBehind(read) {
   const deadline = Date.now() + WAIT_MS;
   for (let pause_ms = PAUSE_MIN_MS; ; pause_ms = Math.min(2 * pause_ms, PAUSE_MAX_MS)) {
+    let isLagging = false;
     try {
-      return await read();
+      return await read((error) => {
+        isLagging ||= error?.code === 'behind' && error.details.age_ms === undefined;
+        throw error;
+      });
     } catch (/** @type {any} */ error) {
-      const codes = error.details?.codes ?? [error.code];
-      if (ABSENT.test(error.code) || !codes.includes('behind') || Date.now() > deadline) throw error;
+      if (ABSENT.test(error.code) || !isLagging || Date.now() > deadline) throw error;
     }
     await new Promise((resolve) => setTimeout(resolve, pause_ms));
   }
@@ -75,7 +81,7 @@ export class Freshness {
     const { nodes } = this.client;
     if (nodes.length > 1 && (nodes[0] !== this.#current.node || Date.now() > this.#current.until)) await (this.#choosing ??= this.#choose());
     // Writes that end during a read do not count for it, or a busy client might never get an answer.
-    return repeatWhileBehind(() => this.client.ask((node) => this.read(this.client.endpoint(node), this.written && written, wanted, attempt)));
+    return repeatWhileBehind((watch) => this.client.ask((node) => this.read(this.client.endpoint(node), this.written && written, wanted, attempt).catch(watch)));
   }
 
   /**
@@ -83,7 +89,7 @@ export class Freshness {
    * @type {<T>(node: Target, wanted: Wanted, attempt: (node: Target) => Promise<T>) => Promise<T>}
    */
   askOne(node, wanted, attempt) {
-    return repeatWhileBehind(() => this.read(node, undefined, wanted, attempt));
+    return repeatWhileBehind((watch) => this.read(node, undefined, wanted, attempt).catch(watch));
   }
 
   /**

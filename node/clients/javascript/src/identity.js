@@ -31,6 +31,21 @@ export function remember(owner, hex, kind) {
   owners.register(owner, () => notes.delete(note) && notes.size === 0 && known.delete(hex));
 }
 
+/** Hex that has no typo, oldest first. Unlike `known`, it outlasts a `Key`, so that no result depends on the garbage collector. @type {Set<string>} */
+const vouched = new Set();
+const VOUCHED_MAX = 100_000;
+
+/** Notes hex that comes from a key or from a text with a checksum. @type {(hex: string) => string} */
+export function vouchFor(hex) {
+  if (vouched.add(hex).size <= VOUCHED_MAX) return hex;
+  // Finding the oldest again for each new one would be slow.
+  for (const oldest of [...vouched].slice(0, VOUCHED_MAX / 10)) vouched.delete(oldest);
+  return hex;
+}
+
+/** @type {(hex: string) => boolean} */
+export const isVouchedFor = (hex) => vouched.has(hex);
+
 /**
  * What a text is, if its prefix or a key of this program says so.
  * @type {(text: string) => Kind | undefined}
@@ -91,11 +106,17 @@ export function readIdentity(prefix, text, what) {
   throw malformed(`${what} has a wrong checksum: a character is mistyped or missing`, 'copy it again');
 }
 
+/** @type {(prefix: 'tt' | 'ttpub', text: string) => string} */
+function parse(prefix, text) {
+  const hex = readIdentity(prefix, text, 'the text');
+  return hex === plainHex(text) ? hex : vouchFor(hex);
+}
+
 /** The hex of an address, which is `tt1...` or hex. @type {(address: string) => string} */
-export const parseAddress = (address) => readIdentity('tt', address, 'the text');
+export const parseAddress = (address) => parse('tt', address);
 
 /** The hex of a public key, which is `ttpub1...` or hex. @type {(publicKey: string) => string} */
-export const parsePublicKey = (publicKey) => readIdentity('ttpub', publicKey, 'the text');
+export const parsePublicKey = (publicKey) => parse('ttpub', publicKey);
 
 /** An address as `tt1...`. @type {(address: string) => string} */
 export const formatAddress = (address) => encode('tt', parseAddress(address));

@@ -52,7 +52,15 @@ export function checkFields(what, value, names) {
  * @type {(options: any, names: string[]) => boolean}
  */
 export const hasAll = (options, names) =>
-  typeOf(options) === 'an object' && !('min_height' in options) && names.every((name) => name === 'minHeight' || name in options);
+  typeOf(options) === 'an object' &&
+  !('min_height' in options || 'max_age' in options) &&
+  names.every((name) => name === 'minHeight' || name === 'maxAge' || name in options);
+
+/** An option that is true, or else false. The text 'false' must not count as true. @type {(name: string, value: unknown) => boolean} */
+export function flag(name, value) {
+  if (value == null || typeof value === 'boolean') return value ?? false;
+  throw malformed(`${name} must be true or false, not ${typeOf(value)}`);
+}
 
 /**
  * Whether a call has the index and the array of `map` or `forEach` in place of its options.

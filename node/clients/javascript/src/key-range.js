@@ -14,7 +14,7 @@ import { provenEntry } from './state.js';
 
 /** @type {(options: RangeOptions) => string} */
 export function rangeQuery(options) {
-  checkOptions(options, ['prefix', 'fromKey', 'toKey', 'reverse', 'limit', 'height', 'minHeight']);
+  checkOptions(options, ['prefix', 'fromKey', 'toKey', 'reverse', 'limit', 'height', 'minHeight', 'maxAge']);
   const { prefix, fromKey: from, toKey: to, reverse, limit, height } = options;
   const keys = Object.entries({ prefix, from_key: from, to_key: to });
   const given = asRequest(() => keys.map(([name, key]) => (key == null ? '' : `&${name}=${escape(key)}`)));

@@ -2,7 +2,7 @@
 
 import { hash, signedBytes, subtle, Tag } from './hash.js';
 import { fromBase64, fromBytes, fromText, toBytes } from './hex.js';
-import { readIdentity, remember } from './identity.js';
+import { readIdentity, remember, vouchFor } from './identity.js';
 import { damaged, openKeyFile, PKCS8_HEAD } from './key-file.js';
 import { ORDER, toNumber, verify } from './zip215.js';
 
@@ -46,8 +46,8 @@ export class Key {
     /** The account, if this key has replaced its first one. @type {string | null | undefined} */
     this.signsFor = account === address ? null : account;
     remember(this, seed, 'a secret key');
-    remember(this, publicKey, 'a public key');
-    remember(this, address, 'an address');
+    remember(this, vouchFor(publicKey), 'a public key');
+    remember(this, vouchFor(address), 'an address');
     if (this.signsFor) remember(this, account, 'an address');
   }
 

@@ -29,6 +29,9 @@ import { isValidSignature } from './keys.js';
 const PROTOCOL_VERSION_MIN = 5;
 const PROTOCOL_VERSION_MAX = 999;
 
+/** Verified headers that are remembered, so that their certificates are checked once. A page of a history has up to 100. */
+const VERIFIED_MAX = 256;
+
 const vote = struct({ chain: id, kind: u32, height: u64, round: u32, block: option(id), validator: id });
 const genesisHead = struct({
   protocol_version: u32,
@@ -186,6 +189,8 @@ async function signedPower(chain, { height, round, block, signatures }, set) {
 export class LightClient {
   /** The predecessor's block that was verified last. A history goes back from it. @type {LightBlock | undefined} */
   #past;
+  /** Their hashes, oldest first. @type {Set<string>} */
+  #verified = new Set();
 
   /** @param {Trusted} start */
   constructor(start) {
@@ -197,7 +202,8 @@ export class LightClient {
   async verify(untrusted, certificate, fetchBlock) {
     checkProtocol(untrusted);
     const target = normalize(header, untrusted);
-    if ([this.start.hash, this.newest.hash].includes(await headerHash(target))) return target;
+    const targetHash = await headerHash(target);
+    if ([this.start.hash, this.newest.hash].includes(targetHash) || this.#verified.has(targetHash)) return target;
     const from = target.height > this.newest.header.height ? this.newest : this.start;
     if (target.height <= from.header.height) {
       throw new TintypeError('unverified', `block ${target.height} is not after the trusted block`, 'trust an earlier block');
@@ -206,6 +212,7 @@ export class LightClient {
     const { validators } = known ?? (await fetchBlock(target.height));
     const reached = await follow(from, normalize(lightBlock, { header: target, certificate, validators }), fetchBlock);
     if (target.height > this.newest.header.height) this.newest = reached;
+    if (this.#verified.add(targetHash).size > VERIFIED_MAX) this.#verified.delete([...this.#verified][0]);
     return target;
   }
 

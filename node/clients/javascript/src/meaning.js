@@ -178,11 +178,11 @@ export const programActions = (operations) => operations.map(actionOf).filter(is
 /** Whether a transaction with these operations has a receipt. @type {(operations: any[]) => boolean} */
 export const usesPrograms = (operations) => programActions(operations).length > 0;
 
-/** @type {(transaction: { operations: any[] }) => Role} */
-export function roleOf({ operations }) {
+/** @type {(transaction: { operations: any[], nonce?: number }) => Role} */
+export function roleOf({ operations, nonce = 0 }) {
   const kind = operations.length === 1 && (actionOf(operations[0]) ?? operations[0]).kind;
   if (kind === 'receipts' || kind === 'step') return kind;
-  return kind === 'report_waiting' ? 'report' : kind === 'approve_protocol' ? 'upgrade' : 'user';
+  return kind === 'report_waiting' ? 'report' : kind === 'approve_protocol' && nonce === 0 ? 'upgrade' : 'user';
 }
 
 /** Whether somebody has sent a transaction, and no node has made it. @type {(transaction: { operations: any[] }) => boolean} */

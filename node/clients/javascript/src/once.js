@@ -16,18 +16,20 @@ const SEND_AGAIN = 'send it again with the same reference: the chain applies it 
 
 export class FirstResult {
   #client;
+  #isTrusted;
   #account;
   #operations;
   /** @type {import('./references.js').AppliedReference | null} */
   #first = null;
 
   /**
-   * @param {import('./client.js').Client} client
+   * @param {import('./evidence.js').SenderAccess} access
    * @param {string} sender
    * @param {any[]} operations they have a reference
    */
-  constructor(client, sender, operations) {
-    this.#client = client;
+  constructor({ reader, isTrusted }, sender, operations) {
+    this.#client = reader;
+    this.#isTrusted = isTrusted;
     this.#account = operations.filter(({ kind }) => kind === 'act_as').at(-1)?.account ?? sender;
     this.#operations = operations;
   }
@@ -49,7 +51,7 @@ export class FirstResult {
   async after(error, chain) {
     const first = await this.find(true).catch(() => Promise.reject(unknownResult(error)));
     if (!first) throw ['timeout', REFERENCE_USED].includes(failureOf(error.code, this.#operations)) ? unknownResult(error) : error;
-    const { id, height, verified } = first;
+    const { id, height } = first;
     if (first.operations_hash !== (await operationsHash(this.#operations))) {
       const message = `transaction ${id} at height ${height} has this reference, and other operations`;
       const help = 'choose another reference only if you mean a further transaction';
@@ -59,7 +61,7 @@ export class FirstResult {
     const found = await this.#client.transaction(id).catch(() => null);
     const { index = null, block_hash = null, time } = found?.height === height ? found : {};
     if (block_hash) this.#client.noteWrite({ chain, height, hash: block_hash, time });
-    return { id, height, index, block_hash, verified, repeated: id !== error.details.id };
+    return { id, height, index, block_hash, verified: this.#isTrusted, repeated: id !== error.details.id };
   }
 }
 

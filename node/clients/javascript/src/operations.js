@@ -2,16 +2,17 @@
 
 import { TintypeError } from './error.js';
 import { fromText, hex, plainHex, toBytes, toHex } from './hex.js';
-import { kindOf, readIdentity } from './identity.js';
-import { checkFields, malformed, quoted, spaceName, typeOf, unicode, whole } from './input.js';
+import { isVouchedFor, kindOf, readIdentity } from './identity.js';
+import { checkFields, flag, malformed, quoted, spaceName, typeOf, unicode, whole } from './input.js';
 import { accessPut, notePut, withNotes } from './meaning.js';
 import { asPut, PROGRAM_FIELDS, programName } from './programs.js';
 import { noteText } from './references.js';
 
 /** @typedef {import('./formats.js').Operation} Operation */
 /**
- * @typedef {{ hex: string, isAddress: boolean, what: string, index: number }} Bare hex in operation
- *   `index` that may be of either kind
+ * Hex in operation `index` that may be of either kind. Unless it `mayBeNew`, the chain must know it.
+ * Only a writer has a `space`.
+ * @typedef {{ hex: string, isAddress: boolean, what: string, index: number, mayBeNew: boolean, space?: string }} Bare
  */
 /**
  * @typedef {(what: string, value: any, note: (hex: string, isAddress: boolean, what: string) =>
@@ -123,6 +124,9 @@ function refuseSeed({ space = '', key_hex = '', value_hex = '' }, seed) {
   }
 }
 
+/** Whether an operation hands nothing to the address or key that it names. @type {(operation: any) => boolean} */
+const givesNothing = ({ kind, power }) => kind === 'act_as' || (kind === 'approve_validator' && Number(power) === 0);
+
 /**
  * Names the operation in its error, as nodes do.
  * @type {(error: TintypeError, index: number, count: number) => TintypeError}
@@ -131,14 +135,23 @@ export function inOperation({ code, message, help }, index, count) {
   return new TintypeError(code, count > 1 ? `operation ${index + 1} of ${count}: ${message}` : message, help, { failed_operation: index });
 }
 
-/** @type {(given: unknown, seed?: string, options?: { memo?: unknown, reference?: unknown }) => { operations: Operation[], bare: Bare[] }} */
+/** @type {(given: unknown, seed?: string, options?: { memo?: unknown, reference?: unknown, newAddress?: unknown }) => { operations: Operation[], bare: Bare[] }} */
 export function checkOperations(given, seed, options) {
   const all = Array.isArray(given) ? given : [given];
   /** @type {Bare[]} */
   const bare = [];
+  const newAddress = flag('newAddress', options?.newAddress);
+  if (options && Object(options).reference == null && 'reference' in Object(options)) {
+    throw malformed(`reference is ${options.reference}, so a repeat would be applied again`, 'give a text; to send without a reference, leave the option out');
+  }
   const operations = Array.from(all, (operation, index) => {
     try {
-      const { memo, ...own } = checkOperation(operation, (hex, isAddress, what) => bare.push({ hex, isAddress, what, index }));
+      /** @type {Parameters<Check>[2]} */
+      const note = (hex, isAddress, what) => {
+        const mayBeNew = newAddress || isVouchedFor(hex) || givesNothing(operation);
+        bare.push({ hex, isAddress, what, index, mayBeNew, space: operation.kind === 'set_writers' ? `${operation.space}` : undefined });
+      };
+      const { memo, ...own } = checkOperation(operation, note);
       const checked = memo ? [own, notePut('memo', memo)] : [own];
       if (seed) for (const one of checked) refuseSeed(one, seed);
       return checked;

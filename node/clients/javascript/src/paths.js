@@ -9,7 +9,7 @@ import { asRequest, checkOptions, malformed, unicode } from './input.js';
 import { concerns } from './transaction.js';
 
 /** @typedef {import('./endpoint.js').Target} Target */
-/** @typedef {{ before?: string | null, limit?: number, past?: boolean | null, failed?: boolean | null }} HistoryQuery */
+/** @typedef {{ before?: string | null, limit?: number, past?: boolean | null, failed?: boolean | null, proof?: true | null }} HistoryQuery */
 
 /** As in the nodes: the most transactions on a page. */
 const TRANSACTIONS_MAX = 100;
@@ -65,18 +65,20 @@ export function historyOf(of) {
  * Finds the history of a record in that of its space. A page may be short although `next` is set.
  * @type {(node: Target, path: string, subject: object, page: HistoryQuery, signal?: AbortSignal) => Promise<any>}
  */
-async function searchHistory(node, path, subject, { before, limit, past }, signal) {
+async function searchHistory(node, path, subject, { before, limit, past, proof }, signal) {
   const wanted = Number(limit ?? TRANSACTIONS);
   const found = [];
+  const headers = [];
   let first;
   for (let pages = 1; ; pages++) {
-    const page = await request(node, `${path}/transactions${query({ before, limit: TRANSACTIONS_MAX, past })}`, undefined, signal);
+    const page = await request(node, `${path}/transactions${query({ before, limit: TRANSACTIONS_MAX, past, proof })}`, undefined, signal);
     first ??= page;
+    headers.push(...(page.headers ?? []));
     found.push(...page.transactions.filter((/** @type {any} */ one) => concerns(one, subject)));
     before = page.next;
     if (before && found.length < wanted && pages < SEARCHED_PAGES_MAX) continue;
     const transactions = found.slice(0, wanted);
     const last = transactions.at(-1);
-    return { ...first, from_height: page.from_height, transactions, next: last && found.length > wanted ? `${last.height}-${last.index}` : before };
+    return { ...first, from_height: page.from_height, headers, transactions, next: last && found.length > wanted ? `${last.height}-${last.index}` : before };
   }
 }

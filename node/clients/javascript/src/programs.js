@@ -101,10 +101,9 @@ export function withExactJson({ exact, ...shown }) {
   return shown;
 }
 
-/** The receipt of a transaction, in a page of the block with these ids. @type {(page: any, ids: string[], id: string) => Receipt} */
-export function receiptIn(page, ids, id) {
-  const all = ids.includes(page.id) ? receiptsOf(page) : [];
-  const found = all.find((/** @type {any} */ one) => ids[one.index] === id);
+/** The receipt of a transaction, in a page of its block. @type {(page: any, transaction: { id: string, index: number }) => Receipt} */
+export function receiptIn(page, { id, index }) {
+  const found = receiptsOf(page).find((/** @type {any} */ one) => one.index === index);
   if (!found) throw invalid("it names no receipt that is in the transaction's block");
   /** @type {(Receipt['calls'][0] & { events: ProgramEvent[] })[]} */
   const raw = found.calls;

@@ -17,10 +17,7 @@ import { pathOf } from './paths.js';
 /** @typedef {(read: (from: import('./entries.js').CheckedNode, height?: number) => Promise<any>) => Promise<any>} AskState */
 
 const BYTES_MAX = { reference: 128, memo: 256 };
-export const ABSENCE_NOTE = 'this does not cover payment lists, which record a reference only with `tx pay --reference-column`';
-const ABSENCE_HELP =
-  'if a list may have paid it, look for the payment with `tintype query statement ACCOUNT` before you pay. ' +
-  'A transaction with this reference may also still be pending; repeating that one is safe';
+const ABSENCE_HELP = 'a transaction with this reference may still be pending; sending it with the same reference is safe';
 
 /** @type {(kind: 'reference' | 'memo', given: unknown) => string} */
 export function noteText(kind, given) {
@@ -30,16 +27,6 @@ export function noteText(kind, given) {
   }
   if (kind === 'reference' && /^ | $/.test(text)) throw malformed('a reference has no space at either end');
   return text;
-}
-
-let hasWarned = false;
-
-/** An option without a value is often an invoice that was not found. Released programs pass it on purpose. @type {(options: unknown) => void} */
-export function warnOfMissingReference(options) {
-  const given = Object(options);
-  if (hasWarned || !('reference' in given) || given.reference != null) return;
-  hasWarned = true;
-  console.warn(`tintype: \`reference\` is ${given.reference}, so a repeat of this transaction is applied again; give a text, or leave the option out`);
 }
 
 /** The option with which a sender takes one node's word that a reference is free. A mistake only costs a fee. */
@@ -62,7 +49,7 @@ export async function readReference(ask, account, text) {
   const key = asRequest(() => referenceKey(readIdentity('tt', account, 'the account'), noteText('reference', text)));
   const { value_hex, written_at, height, verified } = await readRecord(ask, key);
   if (value_hex !== undefined) return { ...decode(referenceValue, value_hex), height: written_at, verified };
-  const message = `${formatAddress(account)} has not applied this reference up to height ${height}; ${ABSENCE_NOTE}`;
+  const message = `${formatAddress(account)} has not applied this reference up to height ${height}`;
   throw new TintypeError('not_found', message, ABSENCE_HELP, { height, verified });
 }
 

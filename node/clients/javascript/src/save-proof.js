@@ -1,14 +1,16 @@
-// Collects an answer from one node with all that `verifyAnswer` needs to verify it later.
+// Collects an answer from one node with all that `verifyAnswer` needs to verify it later, and keeps only what is proven.
 
 import { decode } from './codec.js';
 import { invalid, TintypeError } from './error.js';
 import { toHex } from './hex.js';
-import { escape, parseExactly, query, request, stringifyExactly } from './http.js';
+import { parseExactly, query, request, stringifyExactly } from './http.js';
 import { readIdentity } from './identity.js';
+import { lacksPath, lookupPath, withPaths } from './inclusion.js';
 import { asRequest, checkFields, malformed } from './input.js';
 import { referenceKey, REFERENCES_SPACE, referenceValue } from './meaning.js';
 import { digitsOf, pathOf } from './paths.js';
 import { noteText } from './references.js';
+import { confirmedFields } from './saved-fields.js';
 import { trustOf, verifyDocument } from './saved-proof.js';
 import { recordPath } from './trust-path.js';
 
@@ -60,12 +62,13 @@ export async function saveProof(from, read, height, genesis) {
   /** @type {PathTo} */
   const pathTo = (answer) => recordPath(start, answer, (needed, rest = '') => request(from.node, `/v1/light/${needed}${rest}`));
   const document = await read(from, height, pathTo);
-  const certified = document.block ?? document.record ?? document;
-  if (certified.header) await from.verifyHeader(certified, height, 'transactions' in certified);
+  const certified = document.record ?? document;
+  if (certified.header) await from.verifyHeader(certified, height, 'transactions' in certified || 'inclusion' in certified);
   const text = stringifyExactly({ ...document, trust_path: certified.header ? await pathTo(certified) : null });
-  const verified = await verifyDocument(parseExactly(text), trust);
-  if (height != null && verified.height !== Number(height)) throw invalid('it is for another height than requested');
-  return { text, height: verified.height };
+  const saved = parseExactly(text);
+  const { answer, fields } = await verifyDocument(saved, trust);
+  if (height != null && answer.height !== Number(height)) throw invalid('it is for another height than requested');
+  return { text: stringifyExactly('inclusion' in saved ? fields : confirmedFields(saved, fields)), height: answer.height };
 }
 
 /** `field` is the one that tells this kind of answer from others. @type {(path: string | null, name: any, field: string) => Read} */
@@ -101,23 +104,19 @@ function referenceReader(account, reference) {
   };
 }
 
-/** @type {(name: string, details?: boolean) => Read} */
-const blockReader =
-  (name, details = true) =>
-  async ({ node }) => {
-    const { sent_transactions: _, ...block } = await request(node, `/v1/blocks/${name}${query({ details })}`);
-    const isAsked = name === 'latest' || name === `${block.height}` || (name.length >= 8 && block.hash.startsWith(name));
-    if (!isAsked || !block.transactions) throw invalid('it is another block');
-    return block;
-  };
+/** @type {(name: string) => Read} */
+const blockReader = (name) => async ({ node }) => {
+  const block = await request(node, `/v1/blocks/${name}?details=true`);
+  const isAsked = name === 'latest' || name === `${block.height}` || (name.length >= 8 && block.hash.startsWith(name));
+  if (!isAsked || !block.transactions) throw invalid('it is another block');
+  return block;
+};
 
 /** @type {(name: string) => Read} */
-const transactionReader = (name) => async (from, _height, pathTo) => {
-  const answer = await request(from.node, `/v1/transactions/${name}`);
-  const { id, status, height, block_hash, state_root, index, sender, nonce, operations, transaction, receipt } = answer;
+const transactionReader = (name) => async ({ node }) => {
+  const { id, status, height, transaction, inclusion, header, certificate } = await withPaths((proof) => request(node, lookupPath(name, { proof })));
   if (!height) throw new TintypeError('not_found', `the transaction is in no block: its status is ${status}`, 'save its proof once it is committed');
-  if (!id.startsWith(name) || !operations) throw invalid('it is another transaction');
-  const block = await blockReader(`${Number(height)}`, false)(from, undefined, pathTo);
-  const receipt_page = receipt ? (await request(from.node, `/v1/transactions/${escape(receipt.page)}`)).transaction : undefined;
-  return { id, status, height, block_hash, state_root, index, sender, nonce, operations, transaction, block, receipt_page };
+  if (!id.startsWith(name) || !transaction) throw invalid('it is another transaction');
+  if (!inclusion) throw lacksPath(node);
+  return { id, status, transaction, inclusion, header, certificate };
 };

@@ -1,24 +1,33 @@
-// Verifies a saved block, or a saved transaction with its block. What a transaction does is decoded
-// from its signed bytes, and shown as `tintype verify answer` shows it.
+// Verifies a saved block, or a saved transaction by its path or with the whole block that earlier
+// releases saved. What a transaction does is decoded from its signed bytes, and shown as
+// `tintype verify answer` shows it.
 
 import { invalid } from './error.js';
 import { hash, Tag } from './hash.js';
 import { hex, toLossyText } from './hex.js';
 import { parseExactly } from './http.js';
+import { receiptPageOf, verifyPath } from './inclusion.js';
 import { headerHash } from './light.js';
-import { hasUnrecognized, PROGRAM_FAILED, receiptsOf, REFERENCES_PROTOCOL, usesPrograms, withFacts } from './meaning.js';
-import { evidenceIn, requireFields } from './saved-fields.js';
+import { hasUnrecognized, isSent, PROGRAM_FAILED, receiptsOf, REFERENCES_PROTOCOL, usesPrograms, withFacts } from './meaning.js';
+import { checkClaims } from './saved-claims.js';
+import { evidenceIn, incomplete, requireFields, unreadable } from './saved-fields.js';
 import { asExecuted, readContent, verifyTransactions } from './transaction.js';
 import { verifySavedHeader } from './trust-path.js';
 
 /** @typedef {import('./saved-proof.js').Check} Check */
+/** @typedef {import('./light.js').Header} Header */
+/**
+ * Where a transaction is. `page` is its page of receipts, and `evidence` the fields of the file that prove all this.
+ * @typedef {{ header: Header, trust_path: any, index: number, outcome: string, page?: any, evidence: any }} Placement
+ */
+/** @typedef {(trust: import('./trust-path.js').Trust, document: any, path: any, id: string) => Promise<Placement>} Place */
 
-/** What a block with details contains besides the signed transactions and their outcomes. */
+/** What a node's block with details contains besides the signed transactions and their outcomes. */
 const DETAILS_NOT_PROVEN = 'sent_transactions role actions reference memo failure failed_operation receipt receipts movements fee'.split(' ');
 /** Nodes show a program's JSON as its text if it is nested more deeply. */
 const DEPTH_MAX = 120;
 
-/** @type {(id: string, transaction: string, header: import('./light.js').Header) => Promise<any>} */
+/** @type {(id: string, transaction: string, header: Header) => Promise<any>} */
 async function contentOf(id, transaction, header) {
   const { sender, nonce, operations } = asExecuted(await readContent({ id, transaction: hex(transaction) }), header);
   if (!operations) throw invalid('a transaction has no content');
@@ -44,66 +53,111 @@ export async function checkBlock(trust, document, path) {
   const fields = { height, hash: await headerHash(header), parent, time, round, proposer, state_root };
   requireFields(document, { ...fields, ...proven });
   const evidence = { ...fields, header, certificate, complete: Boolean(details) };
-  return { about: `block ${height}`, height, state_root, header, trust_path, proven, evidence, neverProven: details ? DETAILS_NOT_PROVEN : [] };
+  if (proven.transactions_detail) Object.assign(evidence, await checkDetails(document, header, proven.transactions_detail));
+  return { about: `block ${height}`, height, state_root, header, trust_path, proven, evidence, neverProven: DETAILS_NOT_PROVEN };
+}
+
+/** Compares the facts of a block's transactions, and returns the verified fields. @type {(document: any, header: Header, details: any[]) => Promise<object>} */
+async function checkDetails(document, header, details) {
+  const receipts = new Map(details.flatMap((page) => receiptsOf(page).map((one) => [one.index, shownReceipt(one, details[one.index]?.id, page.id)])));
+  const transactions_detail = [];
+  for (const one of details) {
+    const saved = document.transactions_detail[one.index];
+    transactions_detail.push({ ...one, ...(await checkedFacts(saved, { ...one, receipt: receipts.get(one.index) ?? null }, header)) });
+  }
+  const fields = { transactions_detail, sent_transactions: details.filter(isSent).length };
+  // Releases that knew only earlier protocols wrote some facts in another form.
+  if (header.protocol_version >= REFERENCES_PROTOCOL) requireFields(document, fields);
+  return fields;
+}
+
+/**
+ * The facts of a transaction, after the check of what `saved` repeats from a node. A fact that it lacks is null, so that nobody can add it.
+ * @type {(saved: any, one: { sender: string, nonce: number, operations: any[], outcome: string, receipt: any }, header: Header) => Promise<any>}
+ */
+async function checkedFacts(saved, one, { protocol_version: protocol }) {
+  const { nonce, operations, outcome, receipt } = one;
+  const facts = await withFacts({ nonce, operations, outcome });
+  // Two releases describe a transaction differently if only one knows all its operations.
+  const isFromOlderRelease = protocol > REFERENCES_PROTOCOL && saved.actions?.some((/** @type {any} */ action) => action.kind === 'unrecognized');
+  const isDescribed = !hasUnrecognized(operations) && !isFromOlderRelease;
+  await checkClaims(saved, { ...one, protocol, isDescribed });
+  // The outcome alone does not tell a failed program from an unsound change.
+  const failure = facts.failure === PROGRAM_FAILED && !receipt?.error ? outcome : (facts.failure ?? null);
+  const actions = facts.actions.map((/** @type {any} */ action) =>
+    action.kind === 'call' ? { ...action, arguments: programJson(operations[action.operation].value, null).shown } : action,
+  );
+  return { reference: facts.reference ?? null, receipt, ...(isDescribed && { role: facts.role, actions, memo: facts.memo ?? null, failure }) };
+}
+
+/** @type {Place} */
+async function placeByPath(trust, document, path, id) {
+  const { index, count, outcome, path: siblings, receipt_page } = evidenceIn(document, 'inclusion');
+  const { header, certificate, trust_path } = await verifySavedHeader(trust, { header: evidenceIn(document, 'header'), certificate: evidenceIn(document, 'certificate') }, path);
+  /** @type {import('./inclusion.js').Inclusion} */
+  const inclusion = { index, count, outcome, path: siblings };
+  await verifyPath(header.transactions_root, id, inclusion);
+  const placement = { header, trust_path, index, outcome, evidence: { inclusion, header, certificate } };
+  if (!usesPrograms((await contentOf(id, document.transaction, header)).operations)) return placement;
+  if (!receipt_page) throw incomplete('its field `inclusion.receipt_page` is missing');
+  inclusion.receipt_page = { transaction: hex(receipt_page.transaction), index: receipt_page.index, outcome: receipt_page.outcome, path: receipt_page.path };
+  return { ...placement, page: await receiptPageOf(header, inclusion) };
+}
+
+/** @type {Place} */
+async function placeInBlock(trust, document, path, id) {
+  const block = await checkBlock(trust, document.block, path);
+  const header = /** @type {Header} */ (block.header);
+  const { transactions, outcomes } = block.proven;
+  const index = evidenceIn(document, 'index');
+  if (!Number.isInteger(index) || transactions[index] !== id) throw invalid('it does not match its block');
+  /** @type {Placement} */
+  const placement = { header, trust_path: block.trust_path, index, outcome: outcomes[index], evidence: { block: { verified: true, ...block.proven, ...block.evidence } } };
+  if (!usesPrograms((await contentOf(id, document.transaction, header)).operations)) return placement;
+  const transaction = (placement.evidence.receipt_page = evidenceIn(document, 'receipt_page'));
+  const page = await hash(Tag.transactionId, hex(transaction));
+  if (!transactions.includes(page)) throw invalid('its receipt is not in its block');
+  return { ...placement, page: await readContent({ id: page, transaction }) };
 }
 
 /** @type {Check} */
 export async function checkTransaction(trust, document, path) {
-  const saved = evidenceIn(document, 'block');
-  const block = await checkBlock(trust, saved, path);
-  const header = /** @type {import('./light.js').Header} */ (block.header);
-  const { transactions, outcomes } = block.proven;
-  const index = evidenceIn(document, 'index');
-  const id = Number.isInteger(index) && transactions[index];
-  if (!id) throw invalid('it does not match its block');
+  if (document.block != null && document.inclusion != null) throw unreadable('it has both a block and an inclusion');
+  if (document.block == null) evidenceIn(document, 'inclusion');
+  const id = await hash(Tag.transactionId, hex(document.transaction));
+  const { header, trust_path, index, outcome, page, evidence } = await (document.block == null ? placeByPath : placeInBlock)(trust, document, path, id);
   const content = await contentOf(id, document.transaction, header);
-  const { operations } = content;
-  /** @type {any} */
-  const evidence = { block: { verified: true, ...block.evidence, ...block.proven }, transaction: document.transaction, complete: true };
-  /** @type {any} */
-  let receipt = null;
-  if (usesPrograms(operations)) {
-    evidence.receipt_page = evidenceIn(document, 'receipt_page');
-    receipt = await receiptOf(evidence.receipt_page, transactions, index);
-  }
-  const outcome = outcomes[index];
-  const facts = await withFacts({ operations, outcome });
-  // The outcome alone does not tell a failed program from an unsound change.
-  const failure = facts.failure === PROGRAM_FAILED && !receipt?.error ? outcome : (facts.failure ?? null);
-  const actions = facts.actions.map((/** @type {any} */ one) =>
-    one.kind === 'call' ? { ...one, arguments: programJson(operations[one.operation].value, null).shown } : one,
-  );
-  const meaning = { role: facts.role, actions, memo: facts.memo ?? null, code: failure, failure };
-  // Two releases describe a transaction differently if only one knows all its operations.
-  const isFromOlderRelease = header.protocol_version > REFERENCES_PROTOCOL && document.actions?.some((/** @type {any} */ one) => one.kind === 'unrecognized');
+  const found = page && receiptsOf(page).find((one) => one.index === index);
+  if (page && !found) throw invalid('its receipt is not in its block');
+  const receipt = found ? shownReceipt(found, id, page.id) : null;
+  const facts = await checkedFacts(document, { ...content, outcome, receipt }, header);
   const { height, time, state_root } = header;
+  const isApplied = outcome === 'applied';
   const proven = {
     id,
-    status: failure ? 'failed' : 'committed',
+    status: isApplied ? 'committed' : 'failed',
     height,
     time,
-    block_hash: block.evidence.hash,
+    block_hash: await headerHash(header),
     state_root,
     index,
     ...content,
-    reference: facts.reference ?? null,
-    receipt,
+    ...facts,
     ...(receipt && besideReceipt(receipt)),
-    ...(hasUnrecognized(operations) || isFromOlderRelease ? {} : meaning),
+    ...('failure' in facts && { code: facts.failure }),
   };
-  requireFields(document, proven);
-  return { ...block, about: `transaction ${id}, which ${failure ? 'failed' : 'was applied'}`, proven, evidence, neverProven: ['message'] };
+  // The HTTP API has the outcome there, and the more exact reason in `failure`.
+  const code = !isApplied && document.code === outcome && { code: outcome };
+  requireFields(document, { ...proven, ...code });
+  const about = `transaction ${id}, which ${isApplied ? 'was applied' : 'failed'}`;
+  return { about, height, state_root, header, trust_path, proven, evidence: { ...evidence, ...code, transaction: document.transaction, complete: true }, neverProven: ['message'] };
 }
 
 /** The fields of a receipt that a transaction repeats. @type {(receipt: any) => object} */
 const besideReceipt = ({ result, fuel, fee, events, calls, exact, error }) => ({ result, fuel, fee, events, calls, ...(exact && { exact }), program_error: error });
 
-/** The receipt of the transaction at `index`, from a page in the same block. @type {(encoded: string, ids: string[], index: number) => Promise<any>} */
-async function receiptOf(encoded, ids, index) {
-  const page = await hash(Tag.transactionId, hex(encoded));
-  const all = ids.includes(page) ? receiptsOf(await readContent({ id: page, transaction: encoded })) : [];
-  const found = all.find((one) => one.index === index);
-  if (!found) throw invalid('its receipt is not in its block');
+/** A receipt as nodes show it. `page` is the id of its page. @type {(found: any, id: string, page: string) => any} */
+function shownReceipt(found, id, page) {
   const calls = [];
   const events = [];
   /** @type {{ results: (string | null)[], events: (string | null)[] }} */
@@ -118,7 +172,7 @@ async function receiptOf(encoded, ids, index) {
       exact.events.push(emitted.exact);
     }
   }
-  const receipt = { id: ids[index], fuel: found.fuel, fee: found.fee, result: calls.at(-1)?.result ?? null, events, calls, error: found.error, page };
+  const receipt = { id, fuel: found.fuel, fee: found.fee, result: calls.at(-1)?.result ?? null, events, calls, error: found.error, page };
   return [...exact.results, ...exact.events].some((text) => text !== null) ? { ...receipt, exact } : receipt;
 }
 

@@ -93,8 +93,16 @@ export function requireFields(document, verified) {
  * @type {(document: any, verified: any, neverProven: string[]) => string[]}
  */
 export function unprovenFields(document, verified, neverProven) {
-  const further = [...mismatches(document, verified).keys()].sort();
-  return [...neverProven, ...further.filter((path) => !neverProven.includes(path.slice(path.lastIndexOf('.') + 1)))];
+  const paths = [...mismatches(document, verified).keys()].sort();
+  const nameOf = (/** @type {string} */ path) => path.slice(path.lastIndexOf('.') + 1);
+  return [...neverProven.filter((name) => paths.some((path) => nameOf(path) === name)), ...paths.filter((path) => !neverProven.includes(nameOf(path)))];
+}
+
+/** The parts of a document that `verified` confirms. @type {(saved: any, verified: any) => any} */
+export function confirmedFields(saved, verified) {
+  if (Array.isArray(saved) && Array.isArray(verified)) return saved.map((item, index) => confirmedFields(item, verified[index]));
+  if (!isObject(saved) || !isObject(verified)) return isSame(saved, verified) ? saved : undefined;
+  return Object.fromEntries(Object.entries(saved).map(([name, value]) => [name, Object.hasOwn(verified, name) ? confirmedFields(value, verified[name]) : undefined]));
 }
 
 /** A field without which the answer cannot be verified. @type {(document: any, name: string) => any} */

@@ -56,13 +56,13 @@ export async function verifyAnswer(text, trust) {
   const given = asRequest(() => unicode('trust', trust).trim());
   const block = checkpointIn(given);
   const document = parseAnswer(asRequest(() => unicode('the saved proof', text)));
-  return verifyDocument(document, block ? { block } : await trustOf(genesisIn(given)));
+  return (await verifyDocument(document, block ? { block } : await trustOf(genesisIn(given)))).answer;
 }
 
 /** @type {(genesis: any) => Promise<Trust>} */
 export const trustOf = async (genesis) => ({ genesis, start: await trustGenesis(genesis) });
 
-/** @type {(document: any, trust: Trust) => Promise<VerifiedAnswer>} */
+/** `fields` has all that was verified, in the form of a file. @type {(document: any, trust: Trust) => Promise<{ answer: VerifiedAnswer, fields: any }>} */
 export async function verifyDocument(document, trust) {
   // A forged payment must not pass because the file also contains a true block.
   const kinds = Object.keys(CHECKS).filter((field) => field in document);
@@ -71,7 +71,9 @@ export async function verifyDocument(document, trust) {
   if (!kind) throw unreadable('unknown type of answer');
   const checked = await CHECKS[kind](trust, document, document.trust_path).catch((error) => Promise.reject(explained(error, document, trust)));
   const { about, height, state_root, header, trust_path, proven, evidence, neverProven } = checked;
-  return {
+  const fields = { verified: true, ...proven, ...evidence, trust_path };
+  /** @type {VerifiedAnswer} */
+  const answer = {
     about,
     height,
     state_root,
@@ -79,9 +81,10 @@ export async function verifyDocument(document, trust) {
     time: header?.time ?? null,
     verified: true,
     proven,
-    not_proven: unprovenFields(document, { verified: true, node_says: {}, trust_path, ...evidence, ...proven }, neverProven),
+    not_proven: unprovenFields(document, { node_says: {}, ...fields }, neverProven),
     assumption: trust.start && header ? OLD_KEYS_ASSUMPTION : null,
   };
+  return { answer, fields };
 }
 
 /** Tells a false answer from a damaged one, and from one that needs another genesis. @type {(error: any, document: any, trust: Trust) => TintypeError} */

@@ -9,7 +9,6 @@ import { hex, toHex, toLossyText, toText } from './hex.js';
 import { readIdentity } from './identity.js';
 import { referenceKey, REFERENCES_SPACE, reservedName, reservedValue } from './meaning.js';
 import { certifies, PREFIX_DIGITS, reporting } from './picture.js';
-import { ABSENCE_NOTE } from './references.js';
 import { evidenceIn, incomplete, requireFields, unreadable } from './saved-fields.js';
 import { provenEntry } from './state.js';
 import { verifySavedHeader } from './trust-path.js';
@@ -19,6 +18,8 @@ import { verifySavedHeader } from './trust-path.js';
 /** @typedef {import('./trust-path.js').Trust} Trust */
 
 const quoted = JSON.stringify;
+/** The command line saves an absence with this error. */
+const ABSENCE_ERROR = { code: 'not_found', message: 'the entry in the field absent does not exist (proven)', help: 'check this proof with tintype verify answer' };
 
 /** @type {(trust: Trust, document: any, path: any) => Promise<{ height: number, state_root: string } & Partial<import('./trust-path.js').Certified>>} */
 async function certifiedState(trust, document, path) {
@@ -127,13 +128,12 @@ function absentEntry({ kind, address, space, key_hex, account, reference }) {
   if (kind === 'space') return [{ kind, space }, { kind, space }, `space ${quoted(space)}, which does not exist`];
   if (kind === 'record') {
     const name = { kind, space, key_hex };
-    const note = space === REFERENCES_SPACE && toLossyText(key_hex).includes('/') ? `; ${ABSENCE_NOTE}` : '';
-    return [name, name, `record ${quoted(toText(hex(key_hex)) ?? `0x${key_hex}`)} in space ${quoted(space)}, which does not exist${note}`];
+    return [name, name, `record ${quoted(toText(hex(key_hex)) ?? `0x${key_hex}`)} in space ${quoted(space)}, which does not exist`];
   }
   if (kind !== 'reference' || typeof reference !== 'string') throw unreadable('`absent` names no entry');
   const payer = readIdentity('tt', account, 'the account');
   const name = { kind: 'record', space: REFERENCES_SPACE, key_hex: toHex(referenceKey(payer, reference)) };
-  const about = `reference ${quoted(reference)} of account ${payer}, which is not recorded up to this height; ${ABSENCE_NOTE}`;
+  const about = `reference ${quoted(reference)} of account ${payer}, which is not recorded up to this height`;
   return [name, { kind, account: payer, reference }, about];
 }
 
@@ -143,7 +143,7 @@ export async function checkAbsence(trust, document, path) {
   if ('space' in name && typeof name.space !== 'string') throw unreadable('`absent` names no entry');
   const { entry, state } = await lookUp(trust, document, path, name);
   if (entry) throw invalid('it reports that there is no such entry, but the proof shows one');
-  return { ...state, about, proven: { absent } };
+  return { ...state, about, proven: { absent }, evidence: { ...state.evidence, error: ABSENCE_ERROR } };
 }
 
 /** Verifies that a transaction was pending at some nodes at a snapshot height. @type {Check} */

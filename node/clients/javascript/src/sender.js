@@ -1,72 +1,64 @@
 // Sends the transactions of one account through several nodes, any of which may fail at any time.
 //
-// Each transaction is applied once:
+// Each payment is applied once, whatever the nodes say (docs/reference/transactions.md):
 // - The sender chooses the nonces. The chain accepts one transaction for each nonce.
 // - If a node does not answer, the same signed bytes go to the next one. The chain can have them only once.
-// - Only a well-formed verdict about the transaction counts as an answer. All else may hide that it
-// is committed.
-// - A transaction is signed again only if no block has it and none ever will: no node has kept it, another transaction used its nonce, or
-//   its last valid height has passed.
-// - `not_found` says that the nonce was used in a block that the node lacks. That block may have the
-//   transaction, so it is never signed again.
+// - Only a verified block shows what became of a transaction (`evidence.js`).
+// - A node that refuses a transaction may have passed it on. So a payment is signed again only on proof that
+//   another transaction has used its nonce, or that its last valid height has passed.
+// - A call that ends without a proven result leaves a note, and an identical call takes its transaction over (`notes.js`).
 // - Signatures are salted. So equal operations of two programs are two transactions, even with the
 //   same nonce.
-// - Only a block shows what became of a transaction. If the client has a genesis or a block to trust, it verifies that block.
 
 import { isDenied } from './endpoint.js';
 import { invalid, TintypeError } from './error.js';
+import { Evidence, FOR_SENDERS, hasExpired } from './evidence.js';
 import { operation, withText } from './formats.js';
-import { request } from './http.js';
-import { checkFields, hasAll, isMapped, malformed, typeOf } from './input.js';
+import { checkFields, flag, hasAll, isMapped, malformed, typeOf } from './input.js';
 import { Key } from './keys.js';
-import { failureOf, PROGRAM_FAILED, REFERENCE_USED, referenceIn, REFERENCES_PROTOCOL, withSalt } from './meaning.js';
+import { failureOf, meaningOf, PROGRAM_FAILED, REFERENCE_USED, referenceIn, REFERENCES_PROTOCOL, roleOf, withSalt } from './meaning.js';
 import { MixUps } from './mix-ups.js';
+import { isRecent, Notes } from './notes.js';
 import { FirstResult, unknownResult, withUpgradeAdvice } from './once.js';
 import { checkOperations, inOperation } from './operations.js';
+import { Payment } from './payment.js';
 import { programFailure } from './programs.js';
-import { warnOfMissingReference } from './references.js';
+import { PaymentQueue } from './queue.js';
 import { signTransaction } from './transaction.js';
-import { errorOf, INVALID, isVerdict, post, unclear } from './verdicts.js';
+import { errorOf, INVALID, post } from './verdicts.js';
 import { SendWindow } from './window.js';
 
 /** @typedef {import('./once.js').CommittedOnce} CommittedOnce */
-/** @typedef {{ timeout_ms?: number | string, reference?: string | null, memo?: string | null }} SendOptions */
+/** @typedef {import('./inclusion.js').Included} Included */
+/**
+ * `memo` is for the last operation. `again` makes a further payment although an identical call has
+ * ended without a result. `newAddress` confirms hex that neither the chain nor a `Key` knows.
+ * @typedef {{ timeout_ms?: number | string, memo?: string | null, again?: boolean, newAddress?: boolean }} PlainSendOptions
+ */
+/** @typedef {PlainSendOptions & { reference?: string }} SendOptions */
 /** @typedef {import('./formats.js').Operation} Operation */
 /** @typedef {import('./formats.js').GivenOperation} GivenOperation */
 /** @typedef {{ id: string, height: number, index: number, block_hash: string, verified: boolean, repeated: boolean }} Committed where it is in the chain */
-/**
- * A transaction without an outcome. `sent` says whether any node may have it, and `holders` are the nodes that have accepted it.
- * `waits` counts the requests that have waited for its block in vain. `isLate` says
- * that the caller waits no longer, and knows its id. `failure` is the error of one that has failed
- * in a block. `lacking` are the nodes without the block that used its nonce. `unpaid` counts the
- * refusals for its fee or its key. `isFiller` says that it only uses a nonce for which later ones wait,
- * or its caller if `isAwaited`.
- * @typedef {{ operations: Operation[], bare: import('./operations.js').Bare[], resolve: (committed:
- *   Committed) => void, reject: (error:
- *   TintypeError) => void, nonce: number, signed?: import('./transaction.js').Signed, sent: boolean,
- *   bytes?: number, holders?: Set<string>, waits?: number, isLate?: boolean, lacking?: Set<string>, first?: FirstResult,
- *   failure?: TintypeError, last_valid?: number, unpaid?: number, isFiller?: boolean, isAwaited?: boolean }} Pending
- */
+/** @typedef {import('./payment.js').Call} Call */
+/** @typedef {{ payment: Payment, caller: Call, error: TintypeError }} Failed a payment that has failed in a block */
 
-/** The codes of limits that validators can change. A node may have accepted the transaction before. */
-const OVER_LIMIT = /^(too_large|operation_count|out_of_bounds)$/;
 /** The codes that count once each node has had a turn: one that is behind may not know of the money or the new key. */
 const OF_ACCOUNT = /^(insufficient_for_fee|wrong_key)$/;
-/** The codes of transactions that the node did not keep, but that may be accepted later. After other codes it may have kept them. */
-const NOT_KEPT = /^(nonce_taken|stale_nonce|future_nonce|expired|unknown_account|wrong_chain|pool_full|sender_full|not_followed|insufficient_for_fee|wrong_key)$/;
+/** The codes with which a node says that it has not kept a transaction, and that no block has it. */
+const NOT_KEPT = /^(nonce_taken|future_nonce|unknown_account|wrong_chain|pool_full|sender_full|not_followed|insufficient_for_fee|wrong_key)$/;
+/** The codes after which a block may show what has become of the nonce. */
+const OF_NONCE = /^(stale_nonce|expired|nonce_taken|future_nonce)$/;
 /** The codes of errors that rarely pass. If all nodes have one, the sender tries only for some seconds. */
 const LASTING = /^(unknown_account|wrong_chain|verification_failed|forbidden|unauthorized)$/;
 const LASTING_FAILURES_MAX = 8;
 /** Attempts until nodes that do not answer no longer count, if all others refuse the caller. They take half a minute. */
 const DENIALS_MAX = 35;
 
-/** Transactions on their way at the same time. Nodes accept 4096 of one account. */
-const IN_FLIGHT_MAX = 2000;
-/** The bytes of a signed transaction without operations. */
-const FRAME_BYTES = 152;
 /** A large transaction needs time on slow links. For each so many bytes, its node gets 5 s more before the next one is tried. */
 const BYTES_PER_WAIT = 80_000;
-/** References that are looked up at the same time. Each takes a connection. */
+/** A block's list costs about as much as one lookup for each so many of its transactions. */
+const IDS_PER_LOOKUP = 50;
+/** References or nonces that are looked up at the same time. Each takes a connection. */
 const LOOKUPS_MAX = 16;
 /** Hex digits in one request, before its last transaction. By default, nginx passes on 1 MiB. */
 const REQUEST_DIGITS_MAX = 480_000;
@@ -87,29 +79,27 @@ const TIMER_MAX_MS = 2 ** 31 - 1;
  * `send` sends a transaction, and waits until it is in a block. Either all of its operations are applied, or none. Calls need not wait for each
  * other, and take effect in their order.
  *
- * After an error, nothing was applied. An error with the code `timeout` and `details.id` is the
- * exception: the transaction may still be applied until the height `details.last_valid`. The
- * sender goes on with it, unless `details.reason` says why the nodes do not have it.
+ * After the error `timeout` with `details.id`, the transaction may still be applied until the height
+ * `details.last_valid`. An identical call within ten minutes takes it over, and returns its result
+ * with `repeated`. A later one fails with `already_sent`, unless it has `again`.
  *
- * The chain applies a `reference` once for the account. After any error or crash, send it again: a repeat returns the first result.
- * With other operations, the error is `reference_used`. After any `timeout`, the reference may be applied.
+ * The chain applies a `reference` once for the account, also across processes. After any error or crash, send it again: a repeat returns
+ * the first result. With other operations, the error is `reference_used`.
  */
 export class Sender {
   #client;
   #key;
-  /** @type {Pending[]} oldest first */
-  #pending = [];
+  #access;
+  #evidence;
+  #notes;
+  #pending = new PaymentQueue();
   #running = false;
   #window = new SendWindow();
   /** When a transaction was last found in a block. */
   #advancedAt = -Infinity;
   #mixUps;
-  /** How many transactions were given up before a node had them. */
-  #givenUp = 0;
   /** Why the last attempt failed. @type {TintypeError | undefined} */
   #trouble;
-  /** @type {string | undefined} the id of the chain, which never changes, even if a URL leads to a node of another one */
-  #chain;
 
   /**
    * @param {import('./client.js').Client} client
@@ -118,59 +108,66 @@ export class Sender {
   constructor(client, key) {
     checkKey(key);
     this.#client = client;
-    this.#mixUps = new MixUps(client);
     this.#key = key;
+    this.#access = client[FOR_SENDERS]();
+    this.#evidence = new Evidence(this.#access, key.address);
+    this.#notes = new Notes(client);
+    this.#mixUps = new MixUps(this.#access.reader);
   }
 
   /**
    * @overload
    * @param {GivenOperation | GivenOperation[]} operations
-   * @param {SendOptions & { reference: string | null | undefined }} options
+   * @param {PlainSendOptions & { reference: string }} options
    * @returns {Promise<CommittedOnce>}
    */
   /**
    * @overload
    * @param {GivenOperation | GivenOperation[]} operations
-   * @param {{ timeout_ms?: number | string, memo?: string | null }} [options] `memo` is for the last operation
+   * @param {PlainSendOptions} [options]
    * @returns {Promise<Committed>}
    */
   /**
-   * @param {GivenOperation | GivenOperation[]} operations
+   * @param {GivenOperation | GivenOperation[]} given
    * @param {SendOptions} [options]
    * @returns {Promise<CommittedOnce>}
    */
-  async send(operations, options = {}) {
+  async send(given, options = {}) {
     const timeout_ms = isMapped(arguments) ? undefined : timeoutOf(options, arguments.length);
-    const checked = checkOperations(operations, this.#key.seed, options);
-    warnOfMissingReference(options);
-    const digits = checked.operations.map(operation.write).join('').length;
+    return this.#pay(given, options, timeout_ms).result;
+  }
+
+  /** @type {(given: unknown, options: SendOptions, timeout_ms: number | undefined) => { call: Call, result: Promise<CommittedOnce> }} */
+  #pay(given, options, timeout_ms) {
+    const again = flag('again', options.again);
+    const { operations, bare } = checkOperations(given, this.#key.seed, options);
+    const digits = operations.map(operation.write).join('').length;
     if (digits > TRANSACTION_DIGITS_MAX) {
       throw new TintypeError('too_large', 'a transaction has at most 1 MiB', 'split it into smaller transactions');
     }
-    const first = referenceIn(checked.operations) ? new FirstResult(this.#client, this.#key.address, checked.operations) : undefined;
+    const first = referenceIn(operations) ? new FirstResult(this.#access, this.#key.address, operations) : undefined;
+    const { promise, resolve, reject } = Promise.withResolvers();
+    /** @type {Call} */
+    const call = { resolve, reject, payment: Object.assign(new Payment(operations, digits), { bare, first }), hasEnded: false };
+    /** @type {TintypeError | undefined} */
+    let failure;
+    if (first) call.reject = (error) => failure ?? first.after((failure = error), this.#evidence.chain).then(resolve, reject);
     /** @type {any} */
     let timer;
-    return new Promise((resolve, reject) => {
-      /** @type {Pending} */
-      const item = { ...checked, first, resolve, reject, nonce: -1, sent: false, bytes: FRAME_BYTES + digits / 2 };
-      /** @type {TintypeError | undefined} */
-      let failure;
-      if (first) item.reject = (error) => failure ?? first.after((failure = error), this.#chain).then(resolve, reject);
-      // Nodes that do not answer must not keep the caller waiting for longer.
-      const timeOut = () => {
-        const left_ms = this.#advancedAt + TIMEOUT_MS - performance.now();
-        if (timeout_ms === undefined && left_ms > 0 && !failure) {
-          timer = setTimeout(timeOut, left_ms);
-          return;
-        }
-        if (!failure) this.#timeOut(item);
-        if (failure) reject(unknownResult(failure));
-      };
-      const limit_ms = timeout_ms ?? TIMEOUT_MS;
-      if (limit_ms <= TIMER_MAX_MS) timer = setTimeout(timeOut, limit_ms);
-      this.#pending.push(item);
-      this.#run();
-    }).finally(() => clearTimeout(timer));
+    // Nodes that do not answer must not keep the caller waiting for longer.
+    const timeOut = () => {
+      const left_ms = this.#advancedAt + TIMEOUT_MS - performance.now();
+      if (timeout_ms === undefined && left_ms > 0 && !failure) {
+        timer = setTimeout(timeOut, left_ms);
+        return;
+      }
+      if (!failure) this.#timeOut(call);
+      if (failure) reject(unknownResult(failure));
+    };
+    const limit_ms = timeout_ms ?? TIMEOUT_MS;
+    if (limit_ms <= TIMER_MAX_MS) timer = setTimeout(timeOut, limit_ms);
+    this.#begin(call, again).catch(reject);
+    return { call, result: promise.finally(() => clearTimeout(timer)) };
   }
 
   /**
@@ -181,32 +178,66 @@ export class Sender {
    * @param {SendOptions & { amount?: number | bigint | string }} [options] `amount` is paid to the program
    */
   async call(program, method, given, { amount, ...options } = {}) {
-    const { id, repeated } = await this.send({ kind: 'call', program, method, arguments: given, amount }, options);
-    const receipt = await this.#client.receipt(id).catch(({ message }) => {
-      const help = 'do not send a new one: ask for `client.receipt(id)`';
+    const { call, result } = this.#pay({ kind: 'call', program, method, arguments: given, amount }, options, timeoutOf(options, 2));
+    const { id, repeated, verified } = await result;
+    const receipt = await this.#evidence.receipt(id).catch(({ message }) => {
+      this.#notes.add(call.payment, false);
+      const help = 'ask for `client.receipt(id)`, or repeat the call with this sender within ten minutes';
       throw new TintypeError('timeout', `transaction ${id} is committed, but its receipt cannot be read: ${message}`, help, { id, status: 'committed' });
     });
-    return { ...receipt, ...(options.reference != null && { repeated }) };
+    return { ...receipt, verified, ...((repeated || options.reference != null) && { repeated }) };
+  }
+
+  /** Queues the payment of a call, or in its place that of an earlier identical call. @type {(call: Call, again: boolean) => Promise<void>} */
+  async #begin(call, again) {
+    const fresh = call.payment;
+    for (let note; (note = this.#notes.find(fresh));) {
+      const { payment, isRefusal } = note;
+      if (again) {
+        this.#notes.delete(payment);
+        // A further recent note belongs to a call that may yet be repeated.
+        if (isRecent(note)) break;
+        continue;
+      }
+      if (!isRecent(note)) {
+        call.fallback = () => payment.alreadySent();
+        const fate = await this.#evidence.fateOf(payment);
+        if (call.hasEnded) return;
+        call.fallback = undefined;
+        if (fate === 'dead') {
+          this.#notes.delete(payment);
+          continue;
+        }
+        if (fate !== 'unused' || !isRefusal) throw payment.alreadySent();
+      }
+      // Another call may have been faster.
+      if (!this.#notes.delete(payment)) continue;
+      // Its result is read again, because the chain may have gone back.
+      call.payment = Object.assign(payment, { isRepeated: true, wasRefused: isRefusal, result: undefined, lacking: undefined, unpaid: 0 });
+      this.#pending.mayHaveGap = true;
+      break;
+    }
+    call.payment.caller = call;
+    this.#pending.add(call.payment);
+    this.#run();
   }
 
   async #run() {
     if (this.#running) return;
     this.#running = true;
     this.#window = new SendWindow();
-    for (let failures = 0; this.#pending.length > 0;) {
+    for (let failures = 0; this.#pending.size > 0;) {
       try {
         await this.#client.ask((node) => this.#advance(node));
         failures = 0;
         this.#trouble = undefined;
       } catch (/** @type {any} */ error) {
         failures++;
-        const isLasting = error.details.codes?.every((/** @type {string} */ code) => LASTING.test(code));
         this.#trouble = error;
-        if (isLasting && failures >= LASTING_FAILURES_MAX) {
-          for (const item of this.#pending.filter(({ sent }) => !sent)) this.#giveUp(item, error);
-        }
-        if (isDenied(error.code) && (error.details.codes?.every(isDenied) || failures >= DENIALS_MAX)) this.#endAll(error);
-        if (this.#pending.length === 0) break;
+        const isLasting = failures >= LASTING_FAILURES_MAX && error.details.codes?.every((/** @type {string} */ code) => LASTING.test(code));
+        const isShutOut = isDenied(error.code) && (error.details.codes?.every(isDenied) || failures >= DENIALS_MAX);
+        for (const payment of this.#pending) if (isShutOut || (isLasting && !payment.isAccepted)) this.#refuse(payment, error);
+        if (this.#pending.size === 0) break;
         const pause_ms = Math.min(1000, 10 * 2 ** failures) * (0.5 + Math.random());
         await new Promise((resolve) => setTimeout(resolve, pause_ms));
       }
@@ -214,287 +245,268 @@ export class Sender {
     this.#running = false;
   }
 
-  /** Ends all transactions, because no node will take them or say what became of them. @type {(error: TintypeError) => void} */
-  #endAll(error) {
-    for (const item of this.#pending.splice(0)) item.reject(item.sent ? undecided(item, error.message, error.code) : error);
-  }
-
   /** Gives a node what it does not have yet, and waits for the next block with a transaction. @type {(node: string) => Promise<void>} */
   async #advance(node) {
     await this.#sign();
-    await this.#submit(node);
-    const oldest = this.#pending.find((item) => item.signed && item.holders?.has(node));
-    // It may wait for a nonce that is not signed yet.
-    if (!oldest || this.#pending.some((item) => item.isFiller && !item.signed)) return;
-    const id = oldest.signed?.id;
+    const refusal = await this.#submit(node);
+    const oldest = this.#pending.inFlight().find(({ holders }) => holders.has(node));
+    // It may wait for a nonce that is not signed yet. And a refusal must not hide the results of the others.
+    if (oldest && (refusal || !this.#pending.mayHaveGap) && (await this.#wait(node, oldest, refusal ? 0 : 5))) return;
+    if (refusal) throw refusal;
+  }
+
+  /** Returns whether the transaction is in a block. @type {(node: string, oldest: Payment, seconds: number) => Promise<boolean>} */
+  async #wait(node, oldest, seconds) {
     // A node that has lost this one may have lost the later ones, too. It gets them again, and then says why.
-    const forget = () => this.#pending.forEach((item) => item.holders?.delete(node));
-    const answer = await request(this.#client.endpoint(node), `/v1/transactions/${id}?wait=5`).catch((error) => {
+    const forget = () => this.#pending.forEach(({ holders }) => holders.delete(node));
+    const { answer, included } = await this.#evidence.waitFor(node, `${oldest.signed?.id}`, seconds).catch((error) => {
       if (error.code !== 'unreachable') forget();
       throw error;
     });
-    const isPending = answer?.id === id && answer.status === 'pending';
-    if (!isPending && !answer?.height) forget();
-    if (!isVerdict(answer, id)) throw unclear(node);
-    if (answer.height) return this.#settle(node, answer.height);
-    if (!isPending) return;
-    oldest.waits = (oldest.waits ?? 0) + 1;
-    if (oldest.waits * BYTES_PER_WAIT > Number(oldest.bytes)) throw new TintypeError('unreachable', `${node} has no new block with the transaction`);
-  }
-
-  /** The transactions that may be in flight: the oldest few seconds of work, and those that have had a nonce. */
-  #inWindow() {
-    let room = this.#window.limit;
-    return this.#pending.slice(0, IN_FLIGHT_MAX).filter(({ nonce, bytes = 0 }) => {
-      const fits = room > 0 || nonce >= 0;
-      room -= bytes;
-      return fits;
-    });
-  }
-
-  /** Signs the transactions that no node has, with the lowest free nonces. */
-  async #sign() {
-    this.#pending = this.#pending.filter((item) => !item.isFiller || item.signed || item.isAwaited || this.#sentAfter(item).length > 0);
-    if (this.#inWindow().every((item) => item.signed)) return;
-    const { address } = this.#key;
-    // The client reads its own writes, so this nonce is after those of all settled transactions.
-    const account = await this.#client.account(address).catch(async (error) => {
-      if (error.code !== 'not_found') throw error;
-      const found = await this.#client.chain();
-      if (this.#chain && found !== this.#chain) {
-        const message = `the nodes run another chain, ${found.slice(0, 12)}, and this sender signs for ${this.#chain.slice(0, 12)}`;
-        throw new TintypeError('wrong_chain', message, 'create a new client and sender for that chain');
+    if (answer.height) {
+      const ids = new Set(this.#pending.inFlight().map(({ signed }) => signed?.id));
+      const isAlone = included && (included.count === 1 || (ids.size - 1) * IDS_PER_LOOKUP < included.count);
+      // With a path, the list only saves requests.
+      const found = isAlone ? [included] : await this.#evidence.inBlock(answer.height, ids).catch((error) => (included ? [included] : Promise.reject(error)));
+      if (found.length === 0) {
+        forget();
+        throw invalid('the transaction is not in this block');
       }
-      throw new TintypeError(
-        'unknown_account',
-        `account ${address} does not exist`,
-        'the first transfer to an address creates its account',
-      );
-    });
-    const chain = (this.#chain ??= await this.#client.chain());
+      await this.#settle(node, found, new Map(), answer);
+      return true;
+    }
+    if (answer.status !== 'pending') {
+      // A node may go on dropping what it has accepted.
+      forget();
+      if (++oldest.waits > 1) throw errorOf(answer, answer.code);
+    } else if (seconds > 0 && ++oldest.waits * BYTES_PER_WAIT > oldest.bytes) {
+      throw new TintypeError('unreachable', `${node} has no new block with the transaction`);
+    }
+    return false;
+  }
+
+  /** Signs the payments that have no transaction, and a transfer of nothing for each gap in the nonces. */
+  async #sign() {
+    this.#pending.dropIdleFillers();
+    if (!this.#pending.mayHaveGap && this.#pending.unsigned(this.#window.limit).length === 0) return;
+    const account = await this.#evidence.account();
     const key = this.#key;
     // A program may have its own way to sign, such as a device.
     const canSalt = key.sign === Key.prototype.sign;
     const addsSalt = !canSalt && (await this.#client.get('/v1/light/latest')).header.protocol_version >= REFERENCES_PROTOCOL;
-    const checked = await this.#refuseMixUps();
-    await this.#endRepeats([...checked]);
-    const unsigned = this.#pending.filter((item) => checked.has(item));
-    const taken = new Set(this.#pending.map((item) => item.signed && item.nonce));
-    let { nonce } = account;
+    const checked = this.#pending.unsigned(this.#window.limit);
+    await this.#refuseMixUps(checked);
+    await this.#endRepeats(checked);
+    const unsigned = checked.filter((payment) => this.#pending.has(payment));
+    const fillers = this.#pending.assignNonces(unsigned, account);
     const signer = canSalt ? { publicKey: key.publicKey, signsFor: key.signsFor, sign: key.signSalted.bind(key) } : key;
-    const sign = (/** @type {Pending} */ item) => {
-      while (taken.has(nonce)) nonce++;
-      item.nonce = nonce++;
-      const last_valid = (item.last_valid = account.height + VALID_BLOCKS + Math.floor(Math.random() * 16384));
-      return signTransaction(signer, { chain, nonce: item.nonce, last_valid, operations: addsSalt ? withSalt(item.operations) : item.operations });
+    const sign = (/** @type {Payment} */ payment) => {
+      const { nonce, operations } = payment;
+      const last_valid = (payment.last_valid = account.height + VALID_BLOCKS + Math.floor(Math.random() * 16384));
+      return signTransaction(signer, { chain: `${this.#evidence.chain}`, nonce, last_valid, operations: addsSalt ? withSalt(operations) : operations });
     };
-    const count = this.#givenUp;
-    const signed = await Promise.all(unsigned.map(sign));
+    const all = [...unsigned, ...fillers];
+    const signed = await Promise.all(all.map(sign)).catch((error) => {
+      this.#pending.mayHaveGap = true;
+      throw error;
+    });
     // One that has timed out meanwhile would leave a gap in the nonces.
-    if (count === this.#givenUp) unsigned.forEach((item, index) => Object.assign(item, { signed: signed[index], holders: new Set(), waits: 0 }));
+    if (!unsigned.every((payment) => this.#pending.has(payment))) this.#pending.mayHaveGap = true;
+    else all.forEach((payment, index) => this.#pending.add(Object.assign(payment, { signed: signed[index] })));
   }
 
-  /**
-   * Refuses the transactions to be signed next in which hex is of the wrong kind, and returns the
-   * others.
-   */
-  async #refuseMixUps() {
-    const items = new Set(this.#inWindow().filter((item) => !item.signed));
-    const errors = await this.#mixUps.find([...items].flatMap(({ bare }) => bare));
-    for (const item of items) {
-      const wrong = item.bare.find((bare) => errors.has(bare));
+  /** Refuses the payments in which hex is unknown, or of the wrong kind. @type {(payments: Payment[]) => Promise<void>} */
+  async #refuseMixUps(payments) {
+    const bareIn = (/** @type {Iterable<Payment>} */ some) => [...some].flatMap(({ bare }) => bare);
+    const errors = await this.#mixUps.find(bareIn(payments), () => bareIn(this.#pending));
+    for (const payment of payments) {
+      const wrong = payment.bare.find((bare) => errors.has(bare));
       const error = wrong && errors.get(wrong);
-      if (error) this.#giveUp(item, inOperation(error, wrong.index, item.operations.length));
-      item.bare = [];
+      if (error) this.#refuse(payment, inOperation(error, wrong.index, payment.operations.length));
+      payment.bare = [];
     }
-    return items;
   }
 
-  /**
-   * Ends the unsigned transactions whose references are applied, unless later ones wait for their nonces.
-   * @type {(items: Pending[]) => Promise<void>}
-   */
-  async #endRepeats(items) {
-    const open = items.filter((item) => item.first && !item.isFiller && (item.nonce < 0 || this.#sentAfter(item).length === 0));
+  /** Ends the unsigned payments whose references are applied. @type {(payments: Payment[]) => Promise<void>} */
+  async #endRepeats(payments) {
+    const open = payments.filter((payment) => payment.first && this.#pending.has(payment));
     while (open.length > 0) {
       const some = open.splice(0, LOOKUPS_MAX);
       const found = await Promise.all(some.map(({ first }) => first?.find()));
-      for (const item of some.filter((_, at) => found[at])) this.#giveUp(item, errorOf({}, REFERENCE_USED));
+      for (const payment of some.filter((_, at) => found[at])) this.#refuse(payment, errorOf({}, REFERENCE_USED));
     }
   }
 
-  /** @type {(node: string) => Promise<void>} */
+  /** Returns the error of a refusal that has decided nothing. @type {(node: string) => Promise<TintypeError | undefined>} */
   async #submit(node) {
     let digits = 0;
-    const batch = this.#pending.filter((item) => {
-      if (!item.signed || item.holders?.has(node) || digits > REQUEST_DIGITS_MAX) return false;
-      digits += item.signed.transaction.length;
+    const batch = this.#pending.inFlight().filter(({ signed, holders }) => {
+      if (holders.has(node) || digits > REQUEST_DIGITS_MAX) return false;
+      digits += Number(signed?.transaction.length);
       return true;
     });
-    if (batch.length === 0) return;
-    const isNew = batch.map((item) => !item.sent);
-    for (const item of batch) item.sent = true;
+    if (batch.length === 0) return undefined;
+    const wasAccepted = batch.map(({ isAccepted }) => isAccepted);
+    const notKept = (/** @type {Payment} */ payment, /** @type {number} */ index) => (payment.isAccepted = wasAccepted[index]);
+    for (const payment of batch) payment.isSent = payment.isAccepted = true;
     const { answers, redirected } = await post(this.#client.endpoint(node), batch).catch((error) => {
       // A node checks the token before it reads the request.
-      if (isDenied(error.code) && !error.details.redirected) batch.forEach((item, index) => (item.sent = !isNew[index]));
+      if (isDenied(error.code) && !error.details.redirected) batch.forEach(notKept);
       throw error;
     });
-    // Whoever redirected the request may also have passed it on.
-    if (redirected) isNew.fill(false);
-    const heights = new Set();
-    /** @type {any} */
-    let refusal;
-    batch.forEach((item, index) => {
-      const { status, height } = answers[index];
-      if (height) heights.add(height);
-      else if (status === 'pending') item.holders?.add(node);
-      else if (!this.#refused(item, node, answers[index], isNew[index] && status === 'failed')) refusal = answers[index];
+    /** @type {Map<Payment, any>} */
+    const refused = new Map();
+    batch.forEach((payment, index) => {
+      const { status, height, code } = answers[index];
+      if (status === 'pending' && payment.wasRefused) payment.isRepeated = payment.wasRefused = false;
+      if (height || status === 'pending') return payment.holders.add(node);
+      // Whoever redirected the request may also have passed it on.
+      if (status === 'failed' && !redirected && (NOT_KEPT.test(code) || INVALID.test(code))) notKept(payment, index);
+      return refused.set(payment, answers[index]);
     });
-    for (const height of heights) await this.#settle(node, height);
-    if (refusal) throw errorOf(refusal, refusal.code);
+    for (const [payment, answer] of refused) if (this.#pending.has(payment)) this.#onRefusal(payment, node, answer);
+    await this.#checkClaims(node, refused);
+    const [, open] = [...refused].find(([payment]) => this.#pending.isInFlight(payment)) ?? [];
+    return open && errorOf(open, open.code);
   }
 
-  /**
-   * Handles a refusal, and returns whether it has ended the transaction. `isFirst` says that no node
-   * has ever had it.
-   * @type {(item: Pending, node: string, answer: any, isFirst: boolean) => boolean}
-   */
-  #refused(item, node, answer, isFirst) {
+  /** Ends a payment that this refusal shows to be hopeless. @type {(payment: Payment, node: string, answer: any) => void} */
+  #onRefusal(payment, node, answer) {
     const { code } = answer;
-    if (code === 'not_found') return this.#endIfPruned(item, node);
-    item.unpaid = OF_ACCOUNT.test(code) ? (item.unpaid ?? 0) + 1 : item.unpaid;
-    const isUnpaid = OF_ACCOUNT.test(code) && Number(item.unpaid) >= this.#client.nodes.length;
-    if (isUnpaid || INVALID.test(code)) {
-      const mayBeHeld = !isFirst && (isUnpaid || OVER_LIMIT.test(code));
-      const why = String(answer.message).split('; it may still be')[0];
-      const { nonce, reject } = item;
-      const [failed, open] = [withUpgradeAdvice(errorOf(answer, code), item.operations), undecided(item, why, code)];
-      if (mayBeHeld && !isUnpaid) {
-        // It has failed for certain as soon as a transfer of nothing has used its nonce.
-        Object.assign(item, { isAwaited: true, resolve: () => reject(item.nonce === nonce ? failed : open), reject: () => reject(open) });
-      } else reject(mayBeHeld ? open : failed);
-      // If not even a transfer of nothing can be paid, the nonce stays unused.
-      const stuck = item.isFiller ? this.#sentAfter(item) : [];
-      for (const other of stuck) {
-        other.reject(undecided(other, `it waits for a nonce that the sender cannot ${code === 'wrong_key' ? 'sign' : 'pay'} for: ${why}`, code));
-        this.#remove(other);
-      }
-      this.#drop(item, !!item.isFiller);
-      return true;
+    const { length: nodes } = this.#client.nodes;
+    if (code === 'future_nonce') this.#pending.mayHaveGap = true;
+    // It would hold up the later ones.
+    if (code === 'not_found' && (payment.lacking ??= new Set()).add(node).size >= (payment.caller ? nodes : 1)) {
+      this.#end(payment, payment.undecided('no node has the block that used its nonce', code), false);
     }
-    // The first two cannot be in any later block either, whichever nodes have them.
-    const isGone = code === 'stale_nonce' || code === 'expired' || (isFirst && NOT_KEPT.test(code));
-    // A caller that looks up the id would not find a transaction that was signed again.
-    if (isGone && (item.isLate || item.isFiller)) this.#drop(item, code === 'stale_nonce');
-    else if (isGone) Object.assign(item, { signed: undefined, sent: false });
-    return false;
-  }
-
-  /** The transactions with later nonces that nodes may have. @type {(item: Pending) => Pending[]} */
-  #sentAfter(item) {
-    return this.#pending.filter((other) => other.sent && other.nonce > item.nonce);
+    const isUnpaid = OF_ACCOUNT.test(code) && ++payment.unpaid >= nodes;
+    if (!isUnpaid && !INVALID.test(code)) return;
+    const error = withUpgradeAdvice(errorOf(answer, code), payment.operations);
+    if (payment.isAccepted && INVALID.test(code) && payment.caller) {
+      // It has failed for certain as soon as a transfer of nothing has used its nonce.
+      payment.refusal = error;
+      this.#pending.mayHaveGap = true;
+      return;
+    }
+    this.#refuse(payment, error);
+    if (!payment.isFiller) return;
+    // If not even a transfer of nothing can be paid, the nonce stays unused.
+    const stuck = new TintypeError(code, `it waits for a nonce that the sender cannot ${code === 'wrong_key' ? 'sign' : 'pay'} for: ${error.message}`, error.help);
+    for (const other of this.#pending) if (other.isSent && other.nonce >= payment.nonce) this.#refuse(other, other.refusal ?? stuck);
   }
 
   /**
-   * Notes that a node lacks the block that used a transaction's nonce. If all do, or the caller
-   * waits no longer, the transaction ends undecided, so that it does not hold up later ones.
-   * @type {(item: Pending, node: string) => boolean}
+   * Looks for proof of a node's claims that nonces are used, or that transactions have expired.
+   * @type {(node: string, refused: Map<Payment, any>) => Promise<void>}
    */
-  #endIfPruned(item, node) {
-    const lacking = (item.lacking ??= new Set()).add(node);
-    if (!item.isLate && !this.#client.nodes.every((other) => lacking.has(other))) return false;
-    const id = item.signed?.id;
-    const message = `transaction ${id} may be committed, so do not send a new one: no node has the block that used its nonce`;
-    const details = { id, status: 'unknown', last_valid: item.last_valid, reason: 'not_found' };
-    item.reject(new TintypeError('timeout', message, 'look it up on a node that keeps more blocks, or check its effects', details));
-    this.#remove(item);
-    return true;
+  async #checkClaims(node, refused) {
+    const claimed = [...refused].filter(([payment, { code }]) => this.#pending.has(payment) && OF_NONCE.test(code));
+    if (claimed.length === 0) return;
+    const account = await this.#evidence.account();
+    for (const [payment] of claimed) if (hasExpired(payment, account)) this.#onDead(payment);
+    // Without proof for the lowest nonces, there is hardly any for the others.
+    const taken = claimed.filter(([{ signed, nonce }, { code }]) => signed && (nonce < account.nonce || code === 'stale_nonce'));
+    const nonces = [...new Set(taken.map(([{ nonce }]) => nonce))];
+    for (let isProven = true; isProven && nonces.length > 0;) {
+      const users = await Promise.all(nonces.splice(0, LOOKUPS_MAX).map(async (nonce) => /** @type {const} */ ([nonce, await this.#evidence.userOf(nonce)])));
+      const used = new Map(users.flatMap(([nonce, user]) => (user ? [[nonce, user.id]] : [])));
+      await this.#settle(node, users.flatMap(([, user]) => user ?? []), used);
+      isProven = used.size > 0;
+    }
+    // Nobody waits for these, and their notes stay.
+    for (const [payment] of taken) if (!payment.caller && (!payment.isFiller || payment.nonce < account.nonce)) this.#pending.withdraw(payment);
   }
 
-  /** Tells those who wait for a transaction in this block what became of it. @type {(node: string, height: number) => Promise<void>} */
-  async #settle(node, height) {
-    const { transactions, outcomes, hash, time, verified } = await this.#client.block(height);
-    const positions = new Map(transactions.map((id, index) => [id, index]));
-    const settled = this.#pending.filter((item) => item.signed && positions.has(item.signed.id));
-    if (settled.length === 0) throw invalid('the transaction is not in this block');
-    this.#client.noteWrite({ chain: this.#chain, height, hash, time });
-    this.#window.record(settled.reduce((sum, { bytes = 0 }) => sum + bytes, 0));
-    this.#advancedAt = performance.now();
-    for (const item of settled) {
-      const id = /** @type {string} */ (item.signed?.id);
-      const index = /** @type {number} */ (positions.get(id));
-      const committed = { id, height, index, block_hash: hash, verified };
-      this.#remove(item);
-      if (outcomes[index] === 'applied') item.resolve({ ...committed, repeated: false });
-      else item.failure = errorOf({}, outcomes[index], committed);
+  /**
+   * Ends the payments that have these transactions, and frees those that have lost their nonces to
+   * them. `used` has the id for each nonce that is known to be used. `answer` may explain a failure.
+   * @type {(node: string, found: Included[], used: Map<number, string>, answer?: any) => Promise<void>}
+   */
+  async #settle(node, found, used, answer) {
+    const byId = new Map(found.map((one) => [one.id, one]));
+    for (const { header, block_hash } of new Map(found.map((one) => [one.block_hash, one])).values()) {
+      this.#client.noteWrite({ chain: header.chain, height: header.height, hash: block_hash, time: header.time });
     }
-    const failed = settled.filter(({ failure }) => failure);
-    if (failed.length === 0) return;
+    const all = [...new Set([...this.#pending, ...this.#notes.payments()])];
+    /** @type {Failed[]} */
+    const failed = [];
+    let bytes = 0;
+    for (const payment of all) {
+      const included = payment.signed && byId.get(payment.signed.id);
+      if (!included) continue;
+      const { id, index, block_hash, outcome, header } = included;
+      const { caller, nonce, isRepeated: repeated } = payment;
+      if (roleOf({ operations: payment.operations.map(meaningOf), nonce }) === 'user') used.set(nonce, id);
+      if (this.#pending.delete(payment)) bytes += payment.bytes;
+      Object.assign(payment, { caller: undefined, refusal: undefined, result: { height: header.height, outcome } });
+      const place = { id, height: header.height, index, block_hash, verified: this.#access.isTrusted };
+      if (outcome === 'applied') caller?.resolve({ ...place, repeated });
+      else if (caller) failed.push({ payment, caller, error: errorOf({}, outcome, { ...place, ...(repeated && { repeated }) }) });
+    }
+    for (const payment of all) if (payment.signed && !payment.result && (used.get(payment.nonce) ?? payment.signed.id) !== payment.signed.id) this.#onDead(payment);
+    if (bytes > 0) {
+      this.#window.record(bytes);
+      this.#advancedAt = performance.now();
+    }
+    if (failed.length > 0) await this.#explain(node, failed, answer);
+  }
+
+  /** Reports failures in a block, with a node's reasons. @type {(node: string, failed: Failed[], answer: any) => Promise<void>} */
+  async #explain(node, failed, answer) {
+    for (const { caller, error } of failed) caller.fallback = () => error;
+    const isAnswered = failed.length === 1 && answer?.id === failed[0].error.details.id;
     // Sent again, they are answered with the reasons.
-    const { answers } = await post(this.#client.endpoint(node), failed).catch(() => ({ answers: [] }));
-    failed.forEach(({ failure, reject, operations }, index) => {
-      const { code, details } = /** @type {TintypeError} */ (failure);
+    const { answers } = isAnswered ? { answers: [answer] } : await post(this.#client.endpoint(node), failed.map(({ payment }) => payment)).catch(() => ({ answers: [] }));
+    failed.forEach(async ({ payment, caller, error: { code, details } }, index) => {
       const error = errorOf(answers[index]?.code === code ? answers[index] : {}, code, details);
-      if (failureOf(code, operations.map((one) => withText({ ...one }))) === PROGRAM_FAILED) this.#withReceipt(error).then(reject);
-      else reject(error);
+      // Only its receipt says whether a program has failed, and why.
+      const hasProgram = failureOf(code, payment.operations.map((one) => withText({ ...one }))) === PROGRAM_FAILED;
+      const receipt = hasProgram ? await this.#evidence.receipt(details.id).catch(() => null) : null;
+      caller.reject(receipt?.error ? programFailure(receipt, error.details) : error);
     });
   }
 
-  /** Only its receipt says whether a program has failed, and why. @type {(error: TintypeError) => Promise<TintypeError>} */
-  async #withReceipt(error) {
-    const receipt = await this.#client.receipt(error.details.id).catch(() => null);
-    return receipt?.error ? programFailure(receipt, error.details) : error;
+  /** Handles proof that no block will ever contain the transaction of a payment. @type {(payment: Payment) => void} */
+  #onDead(payment) {
+    this.#notes.delete(payment);
+    payment.unsign();
+    this.#pending.mayHaveGap = true;
+    // A caller that looks up the id would not find a transaction that was signed again.
+    if (!payment.caller) this.#pending.withdraw(payment);
+    else if (payment.refusal) this.#end(payment, payment.refusal, true);
   }
 
-  /**
-   * Drops a transaction that is in no block. Nodes may have later ones, which wait until its nonce is used. So unless `isNonceSettled`, the
-   * nonce is used for a transfer of nothing, as long as there are such.
-   * @type {(item: Pending, isNonceSettled: boolean) => void}
-   */
-  #drop(item, isNonceSettled) {
-    if (isNonceSettled && item.isAwaited) item.reject(undecided(item, 'its nonce is used'));
-    if (isNonceSettled) return this.#remove(item);
-    const nothing = { kind: 'transfer', to: this.#key.address, amount: 0 };
-    Object.assign(item, { operations: [nothing], signed: undefined, sent: false, isLate: false, isFiller: true, unpaid: 0 });
+  /** Ends a payment because of a refusal, which leaves it undecided if a node has accepted it. @type {(payment: Payment, error: TintypeError) => void} */
+  #refuse(payment, error) {
+    if (payment.isAccepted) this.#end(payment, payment.undecided(error.message.split('; it may still be')[0], error.code), false);
+    else this.#end(payment, error, true);
   }
 
-  /** @type {(item: Pending) => void} */
-  #remove(item) {
-    this.#pending = this.#pending.filter((other) => other !== item);
+  /** Stops sending a payment that has no result. @type {(payment: Payment, error: TintypeError, isRefusal: boolean) => void} */
+  #end(payment, error, isRefusal) {
+    this.#release(payment, error, isRefusal);
+    this.#pending.withdraw(payment);
   }
 
-  /**
-   * Gives up a transaction that no node has.
-   * @type {(item: Pending, error: TintypeError) => void}
-   */
-  #giveUp(item, error) {
-    item.reject(error);
-    this.#remove(item);
-    this.#givenUp++;
-    // Later ones would wait for its nonce.
-    if (item.signed) for (const other of this.#pending) if (!other.sent) other.signed = undefined;
+  /** Ends the call of a payment, and leaves its note. @type {(payment: Payment, error: TintypeError, isRefusal: boolean) => void} */
+  #release(payment, error, isRefusal) {
+    if (payment.caller) this.#notes.add(payment, isRefusal);
+    payment.caller?.reject(error);
+    payment.caller = undefined;
   }
 
-  /** Tells a caller that it has waited long enough. @type {(item: Pending) => void} */
-  #timeOut(item) {
-    if (item.failure) return item.reject(item.failure);
+  /** Tells a caller that it has waited long enough. @type {(call: Call) => void} */
+  #timeOut(call) {
+    const { payment, fallback } = call;
+    call.hasEnded = true;
+    if (fallback) return call.reject(fallback());
+    if (payment.caller !== call) return;
     const why = this.#trouble?.message ?? 'no node has answered in time';
-    if (!item.sent) return this.#giveUp(item, new TintypeError('timeout', `no node has the transaction: ${why}`, 'check the nodes, and send it again'));
-    item.isLate = true;
-    item.reject(undecided(item, why));
+    if (!payment.isSent) return this.#end(payment, new TintypeError('timeout', `no node has the transaction: ${why}`, 'check the nodes, and send it again'), true);
+    // The sender goes on with a transaction that nodes have accepted.
+    if (payment.isAccepted && !payment.refusal) return this.#release(payment, payment.undecided(why), false);
+    this.#end(payment, payment.undecided(why, (payment.refusal ?? this.#trouble)?.code), false);
   }
-}
-
-/**
- * The error for a transaction that may still be committed. Programs know such an error by its code,
- * so a node's code is its `reason`.
- * @type {(item: Pending, why: string, reason?: string) => TintypeError}
- */
-function undecided({ signed, last_valid }, why, reason) {
-  const id = signed?.id;
-  const message = `transaction ${id} may still be committed until height ${last_valid}, so do not send a new one: ${why}`;
-  const details = { id, status: 'unknown', last_valid, ...(reason && { reason }) };
-  return new TintypeError('timeout', message, 'look it up later with `client.transaction(id)`', details);
 }
 
 /** Refuses all but a key, or something that signs like one. @type {(key: any) => void} */
@@ -512,7 +524,7 @@ function timeoutOf(options, count) {
   }
   // Released programs pass further options, but a misspelt reference must not be ignored.
   const isMisspelt = Object.keys(options ?? {}).some((name) => name !== 'reference' && /^ref\w*[cs]e$/i.test(name));
-  if (isMisspelt || !hasAll(options, ['timeout_ms'])) checkFields('the options', options, ['timeout_ms', 'reference', 'memo']);
+  if (isMisspelt || !hasAll(options, ['timeout_ms'])) checkFields('the options', options, ['timeout_ms', 'reference', 'memo', 'again', 'newAddress']);
   const { timeout_ms } = options;
   if (timeout_ms === undefined) return undefined;
   const time = typeof timeout_ms === 'string' && timeout_ms.trim() ? Number(timeout_ms) : timeout_ms;

@@ -65,13 +65,15 @@ const OUTCOMES = [
   'not_the_impersonator',
 ].flatMap((line) => line.split(' '));
 
+/** An unknown outcome becomes 65535, which no transaction has. @type {(transaction: string, outcome: string) => Promise<string>} */
+export const leafOf = (transaction, outcome) => hash(Tag.outcome, id.write(transaction) + u16.write(OUTCOMES.indexOf(outcome) & 0xffff));
+
 /**
  * Checks that a block has exactly these transactions, with these outcomes.
  * @type {(header: import('./light.js').Header, ids: string[], outcomes: string[]) => Promise<void>}
  */
 export async function verifyTransactions(header, ids, outcomes) {
-  // An unknown outcome becomes 65535, which no transaction has.
-  const leaves = ids.map((one, index) => hash(Tag.outcome, id.write(one) + u16.write(OUTCOMES.indexOf(outcomes[index]) & 0xffff)));
+  const leaves = ids.map((one, index) => leafOf(one, outcomes[index]));
   const tree = ids.length > 0 ? await treeOf(await Promise.all(leaves)) : '0'.repeat(64);
   const hasIds = (await hash(Tag.transactionIds, ids.join(''))) === header.transaction_ids;
   if (!hasIds || (await hash(Tag.outcomes, u64.write(ids.length) + tree)) !== header.transactions_root) {

@@ -20,9 +20,6 @@ import { incomplete } from './saved-fields.js';
  * @typedef {{ header: import('./light.js').Header, certificate: import('./light.js').Certificate | null, trust_path: TrustPath | null }} Certified
  */
 
-/** How far a header may be ahead of the local clock. */
-const CLOCK_DRIFT_MS_MAX = 60_000;
-
 /** Whether a header is from before the restore that made the genesis. @type {(start: Trusted, height: number) => boolean} */
 const isPast = ({ continues }, height) => continues !== undefined && height <= continues.height;
 
@@ -61,7 +58,6 @@ export async function verifySavedHeader({ start, block }, answer, savedPath) {
   const certificate = normalize(certificateCodec, answer.certificate);
   const steps = [...(trust_path?.light_blocks ?? []), { header, certificate, validators: (trust_path ?? start).validators }];
   await (isPast(start, header.height) ? verifyBackwards(start, steps) : verifyForwards(start, steps));
-  if (header.time > Date.now() + CLOCK_DRIFT_MS_MAX) throw incomplete("its header is from the future; check this computer's clock");
   return { header, certificate, trust_path };
 }
 

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { createPrivateKey } from 'node:crypto';
 import { test } from 'node:test';
 import { inspect } from 'node:util';
+import { FOR_SENDERS } from '../src/evidence.js';
 import { hash, Tag } from '../src/hash.js';
 import { actionOf, Client, formatAddress, formatPublicKey, Key } from '../src/index.js';
 import { usesPrograms } from '../src/meaning.js';
@@ -60,7 +61,7 @@ test('a token follows no redirect that leaves its node', async (t) => {
 
 test("a proxy's refusal ends reads, streams and senders", async (t) => {
   mock(t, () => new Response('<html>', { status: 401 }));
-  const client = new Client('http://app:secret@localhost:1');
+  const client = new Client('http://app:secret@localhost:1', { unverified: true });
   const isRefusal = (error) => error.code === 'unauthorized' && error.details.proxy && hides(error);
   await assert.rejects(client.members(), isRefusal);
   await assert.rejects(client.events({ from: 1, signal: AbortSignal.timeout(3000) }).next(), isRefusal);
@@ -71,11 +72,12 @@ test('a transaction that a node has accepted stays undecided when the token is r
   let isRevoked = false;
   mock(t, async (_, { body }) => {
     if (isRevoked) return refusal(401, 'unauthorized');
-    if (!body) return Response.json({ chain_id: '11'.repeat(32), height: 1, nonce: 0 });
     isRevoked = true;
     return Response.json([{ id: await hash(Tag.transactionId, JSON.parse(body)[0]), status: 'pending' }]);
   });
-  const sending = new Client(ROME, { token: SECRET }).sender(await Key.create()).send({ kind: 'take_snapshot' }, { timeout_ms: 3000 });
+  const client = new Client(ROME, { token: SECRET });
+  Object.assign(client[FOR_SENDERS]().reader, { chain: async () => '11'.repeat(32), account: async () => ({ height: 1, nonce: 0 }) });
+  const sending = client.sender(await Key.create()).send({ kind: 'take_snapshot' }, { timeout_ms: 3000 });
   await assert.rejects(sending, ({ code, details }) => code === 'timeout' && details.reason === 'unauthorized' && details.id.length === 64);
 });
 

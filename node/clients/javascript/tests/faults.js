@@ -25,3 +25,18 @@ export function alterAnswers(t, change) {
     return Response.json(answer, { status: response.status });
   });
 }
+
+/**
+ * Makes the node at `old` answer like release 0.1.7, which has no paths of transactions.
+ * @param {import('node:test').TestContext} t
+ * @param {string} old
+ * @param {string} real the node that answers for it
+ */
+export function asOldNode(t, old, real = old) {
+  const refusal = (/** @type {string} */ code, /** @type {number} */ status) => Response.json({ error: { code, message: code } }, { status });
+  interceptFetch(t, async (url, options, next) => {
+    if (!url.startsWith(old)) return next(url, options);
+    if (url.includes('/nonces/')) return refusal('not_found', 404);
+    return /\/transactions.*proof=/.test(url) ? refusal('bad_request', 400) : next(url.replace(old, real), options);
+  });
+}

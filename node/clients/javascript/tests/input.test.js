@@ -159,11 +159,12 @@ test('nodes are named as people copy them', async () => {
 
 test('misspelled options of reads are refused', async (t) => {
   const fetch = t.mock.method(globalThis, 'fetch', async () => Response.json({}));
-  const client = new Client('localhost:1');
+  const client = new Client('localhost:1', { unverified: true });
   for (const call of [
     () => new Client('localhost:1', { genesis: '{}' }),
     () => client.account(bob.address, { min_height: 1 }),
     () => client.account(bob.address, { height: 1, min_height: 1 }),
+    () => client.account(bob.address, { height: 1, max_age: 1 }),
     () => client.account(bob.address, 5),
     () => client.account(bob.address, { height: 1, minHeight: 2 }),
     () => client.record('s', 'k', { height: NaN }),

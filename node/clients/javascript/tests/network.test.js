@@ -103,7 +103,7 @@ test('blocks and transactions are proven', async () => {
   await assert.rejects(trusted.block(height - 1), { code: 'unverified' });
   const misled = new Client(testnet.urls, { trust: `${height}:${'0'.repeat(64)}` });
   await assert.rejects(misled.account(alice.address), { code: 'verification_failed' });
-  assert.equal((await new Client(testnet.urls).account(alice.address)).verified, false);
+  assert.equal((await new Client(testnet.urls, { unverified: true }).account(alice.address)).verified, false);
 });
 
 test('accounts, spaces and histories are listed', async () => {
@@ -116,7 +116,7 @@ test('accounts, spaces and histories are listed', async () => {
   const paid = await sender.send({ kind: 'transfer', to, amount: 2 });
   const { accounts, verified } = await client.accounts({ limit: 1000 });
   assert.ok(verified && accounts.some(({ address, balance }) => address === to && balance === 2n));
-  for (const reader of [client, new Client(testnet.urls)]) {
+  for (const reader of [client, new Client(testnet.urls, { unverified: true })]) {
     const { spaces } = await reader.spaces({ limit: 1000 });
     assert.equal(spaces.find((one) => one.space === space)?.owner, alice.address);
   }
@@ -138,7 +138,7 @@ test('lies about an account change nothing, or are refused', async (t) => {
   const { balance } = await client.account(alice.address);
   alterAnswers(t, (answer) => (answer.balance = 7));
   assert.equal((await client.account(alice.address)).balance, balance);
-  assert.equal((await new Client(testnet.urls).account(alice.address)).balance, 7n);
+  assert.equal((await new Client(testnet.urls, { unverified: true }).account(alice.address)).balance, 7n);
 
   const other = await newAddress();
   /** @type {[string, (answer: any) => void][]} */
@@ -210,7 +210,7 @@ test('a history is verified with its blocks', async (t) => {
     (await reader.history({ account: bob.address }, { limit: 2, ...page })).transactions.map((one) => one.verified);
   assert.deepEqual(await verified(client), [true, true]);
   assert.deepEqual(await verified(client, { verify: false }), [false, false]);
-  assert.deepEqual(await verified(new Client(testnet.urls)), [false, false]);
+  assert.deepEqual(await verified(new Client(testnet.urls, { unverified: true })), [false, false]);
   // What is before the trusted block cannot be verified.
   assert.deepEqual(await verified(new Client(testnet.urls, { trust: `${height}:${block_hash}` })), [true, false]);
 
@@ -236,11 +236,14 @@ test('a history is verified with its blocks', async (t) => {
   await assert.rejects(client.history({ account: bob.address }, { before: next }), { code: 'verification_failed' });
 });
 
-test('without cryptography, answers are marked as unverified', async (t) => {
+test('without cryptography, reads need `unverified`', async (t) => {
+  const willing = new Client(testnet.urls, { trust: testnet.genesis, unverified: true });
+  assert.equal((await willing.account(alice.address)).verified, true);
   t.mock.getter(globalThis, 'crypto', () => ({}));
-  const account = await client.account(alice.address);
+  await assert.rejects(client.account(alice.address), { code: 'unverified', help: /HTTPS/ });
+  const account = await willing.account(alice.address);
   assert.deepEqual([account.verified, account.name], [false, 'alice']);
-  assert.equal((await client.block()).verified, false);
+  assert.equal((await willing.block()).verified, false);
   await assert.rejects(Key.import('00'.repeat(32)), { code: 'no_cryptography' });
 });
 

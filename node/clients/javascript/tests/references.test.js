@@ -5,7 +5,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { after, before, test } from 'node:test';
-import { Client, Key, Sender, TintypeError } from '../src/index.js';
+import { FOR_SENDERS } from '../src/evidence.js';
+import { Client, formatAddress, Key, Sender, TintypeError } from '../src/index.js';
 import { alterAnswers, interceptFetch } from './faults.js';
 import { startTestnet } from './testnet.js';
 
@@ -46,16 +47,12 @@ async function prepare(testnet = current) {
 const device = (client, key) => new Sender(client, { ...key, sign: key.sign.bind(key) });
 const kinds = async (client, { id }) => (await client.transaction(id)).actions.map(({ kind }) => kind);
 
-test('a missing reference is refused by the recipes, and gets a warning elsewhere', async (t) => {
-  const { client, to, sender, pay } = await prepare();
-  const { mock } = t.mock.method(console, 'warn', () => {});
-  for (const recipe of RECIPES) await assert.rejects(new Function(`return ${recipe}`)()(sender, to, 5, undefined), /needs its invoice/);
-  await sender.send({ kind: 'transfer', to, amount: 5 });
-  assert.equal(mock.callCount(), 0);
-  await pay({ reference: undefined });
-  await pay({ reference: null });
-  assert.equal(mock.callCount(), 1);
-  assert.equal((await client.account(to)).balance, 15n);
+test('a reference without a value is refused before anything is signed', async () => {
+  const { client, key, to, sender, pay } = await prepare();
+  for (const recipe of RECIPES) await assert.rejects(new Function(`return ${recipe}`)()(sender, to, 5, undefined), { code: 'malformed' });
+  await assert.rejects(pay({ reference: null }), { code: 'malformed', message: /^reference is null/ });
+  await assert.rejects(sender.call('a', 'b', null, { reference: undefined }), { code: 'malformed' });
+  assert.equal((await client.account(key.address)).nonce, 0);
 });
 
 test('the recipes pay once', async () => {
@@ -63,7 +60,7 @@ test('the recipes pay once', async () => {
     const { client, key, to, sender } = await prepare(testnet);
     await sender.send({ kind: 'create_space', space: 'payments', writers: [] });
     for (const fate of ['killed', 'lives', 'lives']) {
-      const words = ['--input-type=module', '-e', RECIPES[at] + APP, testnet.urls[0], key.seed, to, fate];
+      const words = ['--input-type=module', '-e', RECIPES[at] + APP, testnet.urls[0], key.seed, formatAddress(to), fate];
       const [code, signal] = await once(spawn(process.execPath, words, { stdio: 'inherit' }), 'exit');
       assert.equal(signal ?? code, fate === 'killed' ? 'SIGKILL' : 0);
     }
@@ -76,7 +73,6 @@ test('a repeat is free, and other operations are refused', async () => {
   for (const text of ['', ' a', 'a\n', 'ä'.repeat(65), 7, key.seed]) await assert.rejects(pay({ reference: text }), { code: 'malformed' });
   await assert.rejects(pay({ amount: 9000 }), { code: 'insufficient_balance' });
   await assert.rejects(client.reference(key.address, reference), ({ code, details }) => code === 'not_found' && details.verified);
-  await assert.rejects(client.reference(key.address, reference), { message: /does not cover payment lists/ });
   const [first, transfer] = [await pay(), { kind: 'transfer', to, amount: 5 }];
   assert.equal(first.repeated, false);
   const repeats = [pay(), sender.send([transfer, { kind: 'memo', text: memo }], { reference }), sender.send(transfer, { memo, reference })];
@@ -104,7 +100,7 @@ test('the loser of a race reports the winner, or stays undecided', async (t) => 
   assert.deepEqual(lost, { ...first, repeated: true });
   assert.equal((await client.history({ account: key.address })).transactions[0].failure, 'reference_used');
   const free = () => Promise.reject(new TintypeError('not_found', '', '', { verified: true }));
-  const { mock } = t.mock.method(client, 'reference');
+  const { mock } = t.mock.method(client[FOR_SENDERS]().reader, 'reference');
   for (const later of [free, () => Promise.reject(new TintypeError('unreachable', '')), () => new Promise(() => {})]) {
     mock.mockImplementation(later);
     mock.mockImplementationOnce(free);

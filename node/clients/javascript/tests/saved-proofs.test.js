@@ -26,7 +26,7 @@ test('what the client saves verifies here and with the command, after a change o
   const testnet = await startTestnet('--validators', '1', '--entries', '10');
   t.after(() => testnet.stop());
   const alice = (await testnet.key('alice')).address;
-  const first = await new Client(testnet.urls).saveProof({ account: alice }, { height: 0 });
+  const first = await new Client(testnet.urls, { unverified: true }).saveProof({ account: alice }, { height: 0 });
   assert.equal((await verifyAnswer(first, testnet.genesis)).block_hash, null);
 
   const paid = await testnet.run('tx', 'transfer', 'alice', 'bob', '5', '--reference', 'INV-7');
@@ -53,10 +53,12 @@ test('what the client saves verifies here and with the command, after a change o
     [{ parameters: true }, { parameters: JSON.parse(testnet.genesis).parameters }],
   ]) {
     const text = await client.saveProof(subject);
-    const { proven } = await verifyAnswer(text, testnet.genesis);
+    const { proven, not_proven } = await verifyAnswer(text, testnet.genesis);
+    assert.deepEqual(not_proven, []);
     assert.deepEqual(proven, { ...proven, ...shown });
     await writeFile(file, text);
-    assert.deepEqual((await testnet.run('verify', 'answer', file)).proven, plain(proven));
+    const report = await testnet.run('verify', 'answer', file);
+    assert.deepEqual([report.proven, report.not_proven], [plain(proven), []]);
   }
   await assert.rejects(client.saveProof({ account: alice, space: 'notes' }), { code: 'bad_request' });
   await assert.rejects(verifyAnswer('not JSON', testnet.genesis), { code: 'bad_answer' });

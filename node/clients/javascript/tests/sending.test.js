@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
+import { FOR_SENDERS } from '../src/evidence.js';
 import { Client, Key } from '../src/index.js';
 import { startTestnet } from './testnet.js';
 
@@ -20,7 +21,7 @@ const call = { kind: 'call', program: 'missing', method: 'run' };
 
 /** A client, a new key with this balance, and an address without an account. */
 async function prepare(balance) {
-  const [client, key] = [new Client(testnet.urls), await Key.create()];
+  const [client, key] = [new Client(testnet.urls, { unverified: true }), await Key.create()];
   await client.sender(await testnet.key('alice')).send(pay(key.address, balance));
   return { client, key, to: (await Key.create()).address };
 }
@@ -35,7 +36,7 @@ test('two equal payments are two, although a node is behind', async (t) => {
   const { client, key, to } = await prepare(1000);
   const behind = await client.account(key.address);
   t.mock.method(Math, 'random', () => 0.5);
-  const { mock } = t.mock.method(client, 'account');
+  const { mock } = t.mock.method(client[FOR_SENDERS]().reader, 'account');
   for (let count = 0; count < 2; count++) {
     mock.mockImplementationOnce(async () => behind);
     await client.sender(key).send(pay(to, 5));
@@ -47,7 +48,8 @@ test('an unaffordable call fails, and the transfer after it is committed', async
   const { client, key, to } = await prepare(1000);
   const [refused, paid] = await sendAll(client.sender(key), call, pay(to, 7));
   assert.deepEqual([refused.code, paid], ['insufficient_for_fee', null]);
-  assert.equal((await client.account(key.address)).nonce, 1);
+  // The node may have passed the transfer on, so it keeps its nonce, and a transfer of nothing fills the gap.
+  assert.equal((await client.account(key.address)).nonce, 2);
 });
 
 test('a call that was accepted and dropped may still be committed, and holds up no transfer', async () => {

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { FOR_SENDERS } from '../src/evidence.js';
 import { hash, Tag } from '../src/hash.js';
 import { request } from '../src/http.js';
 import { Client, Key } from '../src/index.js';
@@ -42,18 +43,20 @@ test('a long backlog is sent once, a little at a time, and does not time out', a
       inFlightMax = Math.max(inFlightMax, mempool.push(...ids));
       return Response.json(ids.map((id) => ({ id, status: 'pending' })));
     }
+    // This chain has no proofs, so the sender reads the lists of its blocks.
+    if (url.includes('proof')) return Response.json({ error: { code: 'bad_request' } }, { status: 400 });
     // Every other wait ends without a block.
     const id = url.match(/[0-9a-f]{64}/)[0];
     pass(2000);
     if (++waits % 2) return Response.json({ id, status: 'pending' });
     return Response.json({ id, status: 'committed', height: blocks.push(mempool.splice(0, 2)) });
   });
-  const client = Object.assign(new Client('http://unused'), {
-    ask: (attempt) => attempt('http://unused').catch(() => {}),
-    chain: async () => 'c1'.repeat(32),
+  const chain = 'c1'.repeat(32);
+  const client = Object.assign(new Client('http://unused'), { ask: (attempt) => attempt('http://unused').catch(() => {}) });
+  Object.assign(client[FOR_SENDERS]().reader, {
+    chain: async () => chain,
     account: async () => ({ nonce: blocks.flat().length, height: blocks.length }),
-    block: async (height) => ({ transactions: blocks[height - 1], outcomes: ['applied', 'applied'] }),
-    noteWrite() {},
+    block: async (height) => ({ chain, height, transactions: blocks[height - 1], outcomes: ['applied', 'applied'] }),
   });
   const sender = client.sender(await Key.create());
   const put = (_, index) => sender.send({ kind: 'put', space: 'notes', key: `${index}`, value: 'x'.repeat(20_000) });

@@ -67,7 +67,7 @@ test('statements add up, also for the collector and beyond 2^53', async () => {
   assert.deepEqual([own.complete, own.missing, own.unexplained, own.proven], [true, [], 0n, PROVEN]);
   const collected = await client.statement(dave);
   assert.deepEqual([collected.opening, kinds(collected), collected.proven], [1_000_000n, 'fee fee fee', PROVEN]);
-  const believed = await new Client(testnet.urls).statement(rich);
+  const believed = await new Client(testnet.urls, { unverified: true }).statement(rich);
   assert.deepEqual([believed.opening, believed.complete, believed.proven], [2n * LARGE, true, { opening: false, closing: false, sum: false }]);
 });
 

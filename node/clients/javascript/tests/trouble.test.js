@@ -107,7 +107,7 @@ test('if it stays unclear, the error names the transaction', async (t) => {
   const sender = client.sender(alice);
   const { code, message, details } = await sender.send(pay(to), { timeout_ms: 54_321 }).catch((thrown) => thrown);
   assert.equal(code, 'timeout');
-  assert.match(message, new RegExp(`${details.id} may still be committed until height ${details.last_valid}, so do not send a new one: .*502`));
+  assert.match(message, new RegExp(`${details.id} may still be committed until height ${details.last_valid}: .*502`));
   await sender.send(pay(to, 10));
   assert.equal((await client.transaction(details.id)).status, 'committed');
   assert.equal((await client.account(to)).balance, 11n);
@@ -137,7 +137,7 @@ test('a transaction whose block is pruned is not signed again, and holds up no o
 
 test('the error of a failed batch names its operation', async (t) => {
   const said = { failed_operation: 1, message: 'operation 2 of 2: too poor' };
-  alterAnswers(t, (answer) => answer[0]?.code === 'insufficient_balance' && Object.assign(answer[0], said));
+  alterAnswers(t, (answer) => answer.code === 'insufficient_balance' && Object.assign(answer, said));
   const batch = [pay(alice.address), pay(await newAddress(), 2n ** 60n)];
   const { code, message, details } = await verifying().sender(alice).send(batch).catch((thrown) => thrown);
   assert.deepEqual([code, message, details.failed_operation], ['insufficient_balance', said.message, 1]);
@@ -154,7 +154,7 @@ test('names that no URL can have are read, with proofs', async () => {
     const found = await client.record(space, key, { height });
     assert.deepEqual([found.value, found.written_at, found.verified], [value, height, true]);
   }
-  assert.equal((await new Client(testnet.urls).record('..', '.')).verified, false);
+  assert.equal((await new Client(testnet.urls, { unverified: true }).record('..', '.')).verified, false);
   const found = await client.space('..');
   assert.deepEqual([found.owner, found.records], [alice.address, 3]);
   const first = await client.records('..', { limit: 2 });
@@ -207,14 +207,14 @@ test('a client reads its own writes, although a node lags', async (t) => {
     assert.ok(await read(), String(read));
   }
   lagging = Infinity;
-  await assert.rejects(new Client(client.nodes).account(to), { code: 'not_found' });
+  await assert.rejects(new Client(client.nodes, { unverified: true }).account(to), { code: 'not_found' });
   // Each look at the node's status takes longer than a read waits.
   const { now } = Date;
   looks = 0;
   t.mock.method(Date, 'now', () => now() + 5001 * looks);
   await assert.rejects(client.account(to), { code: 'behind' });
-  await assert.rejects(new Client(client.nodes).account(to, { minHeight: height }), { code: 'behind' });
-  await assert.rejects(new Client(client.nodes, { minHeight: height }).spaces(), { code: 'behind' });
+  await assert.rejects(new Client(client.nodes, { unverified: true }).account(to, { minHeight: height }), { code: 'behind' });
+  await assert.rejects(new Client(client.nodes, { unverified: true, minHeight: height }).spaces(), { code: 'behind' });
   // A client that verifies does not take a node's word that the chain went back.
   old.block_time += 1e9;
   await assert.rejects(client.account(to), { code: 'behind' });
@@ -222,7 +222,7 @@ test('a client reads its own writes, although a node lags', async (t) => {
 
 test('after the chain went back, followers fail, and readers and senders go on', async () => {
   await testnet.run('testnet', 'save', 'before');
-  const [clients, to] = [[verifying(), new Client(testnet.urls)], await newAddress()];
+  const [clients, to] = [[verifying(), new Client(testnet.urls, { unverified: true })], await newAddress()];
   let lost;
   for (let count = 0; count < 20; count++) lost = await clients[count % 2].sender(alice).send(pay(to));
   const block = await clients[0].block(lost.height);

@@ -55,7 +55,7 @@ test('one client, sender and stream cross the switch', async (t) => {
     const deposits = Object.fromEntries(records.map(({ key, deposit }) => [key, deposit]));
     assert.deepEqual([verified, deposits], [true, { before: entry_deposit, after: 3 * entry_deposit }]);
   }
-  assert.equal((await new Client(client.nodes).block()).protocol_version, 6);
+  assert.equal((await new Client(client.nodes, { unverified: true }).block()).protocol_version, 6);
 });
 
 test('a breaking protocol asks for a newer library, whatever its encodings are', async (t) => {

@@ -7,6 +7,7 @@ import { decode } from '../src/codec.js';
 import { lightBlock, operation } from '../src/formats.js';
 import { toBytes } from '../src/hex.js';
 import { parseJson } from '../src/http.js';
+import { verifyPath } from '../src/inclusion.js';
 import { isValidSignature } from '../src/keys.js';
 import { trustGenesis, verifyLightBlock } from '../src/light.js';
 import { paidBy, withFacts } from '../src/meaning.js';
@@ -87,5 +88,13 @@ test('operations show, pay and concern what the ledger says', async () => {
       const found = concerns(sent, subject) || (await concernsByProgram(sent, subject, async () => ({ calls: [] })));
       assert.equal(found, JSON.stringify(vector.concerns).includes(JSON.stringify(subject)), `${vector.name}: ${JSON.stringify(subject)}`);
     }
+  }
+});
+
+test('inclusions.json', async () => {
+  const { vectors } = await read('inclusions');
+  assert.ok(vectors.length > 5);
+  for (const { name, id, inclusion, transactions_root, valid } of vectors) {
+    assert.equal(await resultOf('invalid', () => verifyPath(transactions_root, id, inclusion)), valid ? undefined : 'invalid', name);
   }
 });

@@ -18,9 +18,3 @@ export declare function checkedBlock(answer: any, header: {
     validators: string;
     next_validators: string;
 } | null, name: string | number, details: boolean | undefined): Promise<import("./client.js").Block>;
-/**
- * Who asks for several transactions of one block verifies it once. `mark` is its hash or time, because a
- * chain that went back has other blocks at the same heights.
- * @type {<B>(read: (height: number) => Promise<B>) => (height: number, mark: string | number) => Promise<B>}
- */
-export declare function cachedBlocks<B>(read: (height: number) => Promise<B>): (height: number, mark: string | number) => Promise<B>;

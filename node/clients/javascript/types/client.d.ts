@@ -1,10 +1,14 @@
 import { Endpoint } from './endpoint.js';
+import { FOR_SENDERS } from './evidence.js';
 import { readRange } from './key-range.js';
 import { Sender } from './sender.js';
 export type Target = import('./endpoint.js').Target;
+export type CheckedNode = import('./entries.js').CheckedNode;
+export type Duration = import('./age.js').Duration;
 export type Source = {
     height: number;
     state_root: string;
+    time: number | null;
     verified: boolean;
 };
 export type Account = {
@@ -75,10 +79,10 @@ export type TransactionStatus = Partial<Content> & MovementFacts & {
 };
 export type Fresh = {
     minHeight?: number;
+    maxAge?: Duration;
 };
-export type AtHeight = {
+export type AtHeight = Fresh & {
     height?: number;
-    minHeight?: number;
 };
 export type PageOptions = AtHeight & {
     after?: string | null;
@@ -96,12 +100,13 @@ export declare class Client {
     /**
      * @param {string | URL | (string | URL)[]} [nodes] URLs of nodes. By default the one that the
      *   page comes from. A `USER:PASSWORD@` in one is for its proxy
-     * @param {Fresh & { trust?: string, token?: import('./endpoint.js').Tokens | null }} [options] `trust` is the text of the genesis
-     *   file, or a block as `HEIGHT:HASH`. Answers are verified from there on. Without it, nothing is verified. `token` is
-     *   that of the only node, or an object with one for each URL
+     * @param {Fresh & { trust?: string, unverified?: boolean, token?: import('./endpoint.js').Tokens | null }} [options] `trust` is the text of the genesis
+     *   file, or a block as `HEIGHT:HASH`. Answers are verified from there on. Without it, reads fail unless
+     *   `unverified` is true. `token` is that of the only node, or an object with one for each URL
      */
     constructor(nodes?: string | URL | (string | URL)[], options?: Fresh & {
         trust?: string;
+        unverified?: boolean;
         token?: import('./endpoint.js').Tokens | null;
     });
     /** One of `nodes` with its token and password. A URL that was added later has none. @type {(url: string) => Endpoint} */
@@ -153,7 +158,6 @@ export declare class Client {
     record(space: string, key: string | Uint8Array, at?: AtHeight): Promise<SpaceRecord & Source>;
     /**
      * The transaction that an account has applied under a reference. The error is `not_found` if there is none.
-     * This does not cover payment lists, which record a reference only with `tx pay --reference-column`.
      */
     reference(/** @type {string} */ account: string, /** @type {string} */ text: string, /** @type {AtHeight} */ at?: AtHeight): Promise<import("./references.js").AppliedReference>;
     /** The unit in which people write the chain's amounts, or null. */
@@ -217,11 +221,11 @@ export declare class Client {
      * @param {string} method
      * @param {unknown} [given] the arguments
      * @param {Fresh & { caller?: string }} [options]
-     * @returns {Promise<Source & Pick<Receipt, 'result' | 'fuel' | 'events'>>}
+     * @returns {Promise<Omit<Source, 'time'> & Pick<Receipt, 'result' | 'fuel' | 'events'>>}
      */
     query(program: string, method: string, given?: unknown, options?: Fresh & {
         caller?: string;
-    }): Promise<Source & Pick<Receipt, 'result' | 'fuel' | 'events'>>;
+    }): Promise<Omit<Source, 'time'> & Pick<Receipt, 'result' | 'fuel' | 'events'>>;
     /**
      * The result, events and fuel of a transaction with programs. Its block proves them.
      * @returns {Promise<Receipt & { height: number, verified: boolean }>}
@@ -243,7 +247,7 @@ export declare class Client {
     transaction(/** @type {string} */ id: string, /** @type {Fresh} */ options?: Fresh): Promise<TransactionStatus>;
     /**
      * The transactions of an account, a space or a record, newest first. `before` is `next` of the page before. Each one is verified with its
-     * block, unless `verify` is false. That none is missing is the word of the node. `past` adds the chains that this one continues.
+     * path, unless `verify` is false. That none is missing is the word of the node. `past` adds the chains that this one continues.
      * What one node lacks comes from the others. With only `space`, `failed` adds the failed calls of its program.
      * @param {{ account: string } | { space: string, key?: string | Uint8Array }} of
      * @param {Fresh & { before?: string | null, limit?: number, verify?: boolean, past?: boolean, failed?: boolean }} [page]
@@ -296,4 +300,6 @@ export declare class Client {
     sender(key: import("./keys.js").Key): Sender;
     /** The id of the chain: that of the trusted genesis or block, or else the one that a node names. @type {() => Promise<string>} */
     chain(): Promise<string>;
+    /** @returns {import('./evidence.js').SenderAccess} */
+    [FOR_SENDERS](): import('./evidence.js').SenderAccess;
 }

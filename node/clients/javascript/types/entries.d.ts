@@ -24,5 +24,5 @@ export declare function readEntry(from: CheckedNode, path: string | null, name: 
 export declare function readPage(from: CheckedNode, path: string | null, list: "accounts" | "records" | "spaces", space: string, page: import("./client.js").PageOptions): Promise<any>;
 /** @type {(answer: any) => any} */
 export declare const withoutProof: (answer: any) => any;
-/** @type {(header: Header | null) => Partial<Source>} */
-export declare const source: (header: Header | null) => Partial<Source>;
+/** @type {(header: Header | null, answer: any) => Partial<Source> & Pick<Source, 'time' | 'verified'>} */
+export declare const source: (header: Header | null, answer: any) => Partial<Source> & Pick<Source, 'time' | 'verified'>;

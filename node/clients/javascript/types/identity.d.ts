@@ -4,6 +4,10 @@ export type Kind = 'an address' | 'a public key' | 'a secret key';
  * @type {(owner: object, hex: string, kind: Kind) => void}
  */
 export declare function remember(owner: object, hex: string, kind: Kind): void;
+/** Notes hex that comes from a key or from a text with a checksum. @type {(hex: string) => string} */
+export declare function vouchFor(hex: string): string;
+/** @type {(hex: string) => boolean} */
+export declare const isVouchedFor: (hex: string) => boolean;
 /**
  * What a text is, if its prefix or a key of this program says so.
  * @type {(text: string) => Kind | undefined}

@@ -21,6 +21,8 @@ export declare function checkFields(what: string, value: unknown, names: string[
  * @type {(options: any, names: string[]) => boolean}
  */
 export declare const hasAll: (options: any, names: string[]) => boolean;
+/** An option that is true, or else false. The text 'false' must not count as true. @type {(name: string, value: unknown) => boolean} */
+export declare function flag(name: string, value: unknown): boolean;
 /**
  * Whether a call has the index and the array of `map` or `forEach` in place of its options.
  * @type {(all: IArguments, at?: number) => boolean}

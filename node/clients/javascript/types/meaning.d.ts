@@ -146,9 +146,10 @@ export declare function callOf(operation: any): {
 export declare const programActions: (operations: any[]) => any[];
 /** Whether a transaction with these operations has a receipt. @type {(operations: any[]) => boolean} */
 export declare const usesPrograms: (operations: any[]) => boolean;
-/** @type {(transaction: { operations: any[] }) => Role} */
-export declare function roleOf({ operations }: {
+/** @type {(transaction: { operations: any[], nonce?: number }) => Role} */
+export declare function roleOf({ operations, nonce }: {
     operations: any[];
+    nonce?: number;
 }): Role;
 /** Whether somebody has sent a transaction, and no node has made it. @type {(transaction: { operations: any[] }) => boolean} */
 export declare const isSent: (transaction: {

@@ -1,17 +1,12 @@
+import { TintypeError } from './error.js';
 export type Bare = import('./operations.js').Bare;
 export declare class MixUps {
-    client: import("./client.js").Client;
-    /** @type {Set<string>} */
-    passed: Set<string>;
+    #private;
     /** @param {import('./client.js').Client} client */
     constructor(client: import('./client.js').Client);
     /**
-     * Those that are of the wrong kind, with their errors.
-     * @type {(all: Bare[]) => Promise<Map<Bare, import('./error.js').TintypeError>>}
+     * The errors of those that are unknown or of the wrong kind. `queued` are those of later rounds.
+     * @type {(all: Bare[], queued: () => Bare[]) => Promise<Map<Bare, TintypeError>>}
      */
-    find(all: import("./operations.js").Bare[]): Promise<Map<import("./operations.js").Bare, import("./error.js").TintypeError>>;
-    /** @type {(bare: Bare) => Promise<boolean>} */
-    isWrong({ hex, isAddress }: import("./operations.js").Bare): Promise<boolean>;
-    /** @type {(address: string) => Promise<boolean>} */
-    exists(address: string): Promise<boolean>;
+    find(all: import("./operations.js").Bare[], queued: () => Bare[]): Promise<Map<import("./operations.js").Bare, TintypeError>>;
 }

@@ -10,11 +10,11 @@ export type CommittedOnce = {
 export declare class FirstResult {
     #private;
     /**
-     * @param {import('./client.js').Client} client
+     * @param {import('./evidence.js').SenderAccess} access
      * @param {string} sender
      * @param {any[]} operations they have a reference
      */
-    constructor(client: import('./client.js').Client, sender: string, operations: any[]);
+    constructor({ reader, isTrusted }: import('./evidence.js').SenderAccess, sender: string, operations: any[]);
     /** Null while the reference is free. Throws if no node says. */
     find(isAfterFailure?: boolean): Promise<import("./references.js").AppliedReference | null>;
     /**

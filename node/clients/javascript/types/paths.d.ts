@@ -4,6 +4,7 @@ export type HistoryQuery = {
     limit?: number;
     past?: boolean | null;
     failed?: boolean | null;
+    proof?: true | null;
 };
 /** Whether this is only the first digits of an address. @type {(address: unknown) => boolean} */
 export declare const isPrefix: (address: unknown) => boolean;

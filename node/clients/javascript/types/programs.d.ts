@@ -49,8 +49,11 @@ export declare function asPut(operation: any): any;
  * @type {(shown: any) => any}
  */
 export declare function withExactJson({ exact, ...shown }: any): any;
-/** The receipt of a transaction, in a page of the block with these ids. @type {(page: any, ids: string[], id: string) => Receipt} */
-export declare function receiptIn(page: any, ids: string[], id: string): Receipt;
+/** The receipt of a transaction, in a page of its block. @type {(page: any, transaction: { id: string, index: number }) => Receipt} */
+export declare function receiptIn(page: any, { id, index }: {
+    id: string;
+    index: number;
+}): Receipt;
 /**
  * Whether the programs of a transaction make it part of a history. One that has failed is only in that of their spaces, with `failed`.
  * @type {(one: any, of: any, receipt: () => Promise<Receipt>) => Promise<boolean>}

@@ -11,11 +11,8 @@ export type Unit = {
     verified: boolean;
 };
 export type AskState = (read: (from: import('./entries.js').CheckedNode, height?: number) => Promise<any>) => Promise<any>;
-export declare const ABSENCE_NOTE = "this does not cover payment lists, which record a reference only with `tx pay --reference-column`";
 /** @type {(kind: 'reference' | 'memo', given: unknown) => string} */
 export declare function noteText(kind: "memo" | "reference", given: unknown): string;
-/** An option without a value is often an invoice that was not found. Released programs pass it on purpose. @type {(options: unknown) => void} */
-export declare function warnOfMissingReference(options: unknown): void;
 /** The option with which a sender takes one node's word that a reference is free. A mistake only costs a fee. */
 export declare const AT_ONE_NODE: unique symbol;
 /** Whether the state lacks the entry. A proxy can say `not_found`, too. @type {(error: any) => boolean} */

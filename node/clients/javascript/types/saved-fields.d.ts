@@ -12,5 +12,7 @@ export declare function requireFields(document: any, verified: any): void;
  * @type {(document: any, verified: any, neverProven: string[]) => string[]}
  */
 export declare function unprovenFields(document: any, verified: any, neverProven: string[]): string[];
+/** The parts of a document that `verified` confirms. @type {(saved: any, verified: any) => any} */
+export declare function confirmedFields(saved: any, verified: any): any;
 /** A field without which the answer cannot be verified. @type {(document: any, name: string) => any} */
 export declare function evidenceIn(document: any, name: string): any;

@@ -31,5 +31,8 @@ export type VerifiedAnswer = {
 export declare function verifyAnswer(text: string, trust: string): Promise<VerifiedAnswer>;
 /** @type {(genesis: any) => Promise<Trust>} */
 export declare const trustOf: (genesis: any) => Promise<Trust>;
-/** @type {(document: any, trust: Trust) => Promise<VerifiedAnswer>} */
-export declare function verifyDocument(document: any, trust: import("./trust-path.js").Trust): Promise<VerifiedAnswer>;
+/** `fields` has all that was verified, in the form of a file. @type {(document: any, trust: Trust) => Promise<{ answer: VerifiedAnswer, fields: any }>} */
+export declare function verifyDocument(document: any, trust: import("./trust-path.js").Trust): Promise<{
+    answer: VerifiedAnswer;
+    fields: any;
+}>;

@@ -1,10 +1,15 @@
 import { TintypeError } from './error.js';
-import { FirstResult } from './once.js';
+import { Payment } from './payment.js';
 export type CommittedOnce = import('./once.js').CommittedOnce;
-export type SendOptions = {
+export type Included = import('./inclusion.js').Included;
+export type PlainSendOptions = {
     timeout_ms?: number | string;
-    reference?: string | null;
     memo?: string | null;
+    again?: boolean;
+    newAddress?: boolean;
+};
+export type SendOptions = PlainSendOptions & {
+    reference?: string;
 };
 export type Operation = import('./formats.js').Operation;
 export type GivenOperation = import('./formats.js').GivenOperation;
@@ -16,36 +21,22 @@ export type Committed = {
     verified: boolean;
     repeated: boolean;
 };
-export type Pending = {
-    operations: Operation[];
-    bare: import('./operations.js').Bare[];
-    resolve: (committed: Committed) => void;
-    reject: (error: TintypeError) => void;
-    nonce: number;
-    signed?: import('./transaction.js').Signed;
-    sent: boolean;
-    bytes?: number;
-    holders?: Set<string>;
-    waits?: number;
-    isLate?: boolean;
-    lacking?: Set<string>;
-    first?: FirstResult;
-    failure?: TintypeError;
-    last_valid?: number;
-    unpaid?: number;
-    isFiller?: boolean;
-    isAwaited?: boolean;
+export type Call = import('./payment.js').Call;
+export type Failed = {
+    payment: Payment;
+    caller: Call;
+    error: TintypeError;
 };
 /**
  * `send` sends a transaction, and waits until it is in a block. Either all of its operations are applied, or none. Calls need not wait for each
  * other, and take effect in their order.
  *
- * After an error, nothing was applied. An error with the code `timeout` and `details.id` is the
- * exception: the transaction may still be applied until the height `details.last_valid`. The
- * sender goes on with it, unless `details.reason` says why the nodes do not have it.
+ * After the error `timeout` with `details.id`, the transaction may still be applied until the height
+ * `details.last_valid`. An identical call within ten minutes takes it over, and returns its result
+ * with `repeated`. A later one fails with `already_sent`, unless it has `again`.
  *
- * The chain applies a `reference` once for the account. After any error or crash, send it again: a repeat returns the first result.
- * With other operations, the error is `reference_used`. After any `timeout`, the reference may be applied.
+ * The chain applies a `reference` once for the account, also across processes. After any error or crash, send it again: a repeat returns
+ * the first result. With other operations, the error is `reference_used`.
  */
 export declare class Sender {
     #private;
@@ -54,13 +45,10 @@ export declare class Sender {
      * @param {import('./keys.js').Key} key
      */
     constructor(client: import('./client.js').Client, key: import('./keys.js').Key);
-    send(operations: GivenOperation | GivenOperation[], options: SendOptions & {
-        reference: string | null | undefined;
+    send(operations: GivenOperation | GivenOperation[], options: PlainSendOptions & {
+        reference: string;
     }): Promise<CommittedOnce>;
-    send(operations: GivenOperation | GivenOperation[], options?: {
-        timeout_ms?: number | string;
-        memo?: string | null;
-    }): Promise<Committed>;
+    send(operations: GivenOperation | GivenOperation[], options?: PlainSendOptions): Promise<Committed>;
     /**
      * Calls a method of a program, like `send`, and returns its receipt. If the program fails, the error has the code `program_failed`.
      * @param {string} program
@@ -86,9 +74,28 @@ export declare class Sender {
             kind: string;
             message: string;
         } | null;
-        repeated?: boolean | undefined;
         height: number;
         verified: boolean;
+        repeated?: boolean | undefined;
+    } | {
+        id: string;
+        fuel: number;
+        fee: number;
+        result: any;
+        events: import("./programs.js").ProgramEvent[];
+        calls: {
+            program: string;
+            result: any;
+            paid: string[];
+            written: string[];
+        }[];
+        error: {
+            kind: string;
+            message: string;
+        } | null;
+        verified: boolean;
+        repeated?: boolean | undefined;
+        height: number;
     }>;
 }
 /** Refuses all but a key, or something that signs like one. @type {(key: any) => void} */

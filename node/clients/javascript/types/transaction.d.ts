@@ -31,6 +31,8 @@ export declare function readContent(given: any): Promise<any>;
 export declare function asExecuted(one: any, { protocol_version }: {
     protocol_version: number;
 }): any;
+/** An unknown outcome becomes 65535, which no transaction has. @type {(transaction: string, outcome: string) => Promise<string>} */
+export declare const leafOf: (transaction: string, outcome: string) => Promise<string>;
 /**
  * Checks that a block has exactly these transactions, with these outcomes.
  * @type {(header: import('./light.js').Header, ids: string[], outcomes: string[]) => Promise<void>}

@@ -1,0 +1,58 @@
+import { TintypeError } from './error.js';
+export type Header = import('./light.js').Header;
+export type Inclusion = {
+    index: number;
+    count: number;
+    outcome: string;
+    path: string;
+    receipt_page?: {
+        transaction: string;
+        index: number;
+        outcome: string;
+        path: string;
+    };
+};
+export type Included = {
+    id: string;
+    outcome: string;
+    index: number;
+    count: number;
+    block_hash: string;
+    header: Header;
+};
+/** Throws unless the path leads from this transaction to `root`. @type {(root: string, id: string, inclusion: Inclusion) => Promise<void>} */
+export declare function verifyPath(root: string, id: string, { index, count, outcome, path }: Inclusion): Promise<void>;
+/** A node of release 0.1.7 has no paths. @type {(node: import('./endpoint.js').Target) => TintypeError} */
+export declare const lacksPath: (node: import('./endpoint.js').Target) => TintypeError;
+/**
+ * Reads an answer with `proof=true`, or without it if that is all that the node refuses.
+ * @type {(read: (proof: true | null) => Promise<any>) => Promise<any>}
+ */
+export declare const withPaths: (read: (proof: true | null) => Promise<any>) => Promise<any>;
+/** The path of a lookup in the API. @type {(id: string, options: { proof?: boolean | null, wait?: number }) => string} */
+export declare const lookupPath: (id: string, options: {
+    proof?: boolean | null;
+    wait?: number;
+}) => string;
+/**
+ * Verifies the answer to a lookup, and that it says what its proof says. `past` also accepts the
+ * blocks from before a restore.
+ * @type {(from: import('./entries.js').CheckedNode, answer: any, past?: boolean) => Promise<Included>}
+ */
+export declare function verifyLookup({ node, verifyHeader }: import("./entries.js").CheckedNode, answer: any, past: boolean | undefined): Promise<Included>;
+/** The page of receipts that an inclusion proves, with its content. @type {(header: Header, inclusion: Inclusion) => Promise<any>} */
+export declare function receiptPageOf(header: {
+    protocol_version: number;
+    chain: string;
+    height: number;
+    round: number;
+    parent: string;
+    parent_certificate: string;
+    time: number;
+    proposer: string;
+    transaction_ids: string;
+    transactions_root: string;
+    state_root: string;
+    validators: string;
+    next_validators: string;
+}, { count, receipt_page: page }: Inclusion): Promise<any>;

@@ -1,0 +1,20 @@
+export type CheckedNode = import('./entries.js').CheckedNode;
+export type Header = import('./light.js').Header;
+/** @typedef {import('./entries.js').CheckedNode} CheckedNode */
+/** @typedef {import('./light.js').Header} Header */
+/**
+ * `id` may be a prefix. `readReceipt` is for a transaction that uses programs.
+ * @type {(from: CheckedNode, id: string, verify: boolean) => Promise<{ found: any, readReceipt: () => Promise<import('./programs.js').Receipt> }>}
+ */
+export declare function lookUp(from: import("./entries.js").CheckedNode, id: string, verify: boolean): Promise<{
+    found: any;
+    readReceipt: () => Promise<import('./programs.js').Receipt>;
+}>;
+/** @type {(from: CheckedNode, id: string, verify: boolean) => Promise<any>} */
+export declare function lookUpReceipt(from: import("./entries.js").CheckedNode, id: string, verify: boolean): Promise<any>;
+/**
+ * Checks that the transactions of a page are in their blocks, and belong to this history. Those
+ * below the height `start` are not verified.
+ * @type {(from: CheckedNode, page: any, subject: object, start: number) => Promise<any>}
+ */
+export declare function checkedHistory(from: import("./entries.js").CheckedNode, { headers, ...page }: any, subject: object, start: number): Promise<any>;
