@@ -10,7 +10,7 @@ import { Names } from './lib/names.js';
 import { link, parse } from './lib/routes.js';
 import { headline } from './network/headline.js';
 import { Samples } from './network/samples.js';
-import { failure, notFound, otherChain, wentBack } from './views/messages.js';
+import { failure, notFound, oldChain, otherChain, wentBack } from './views/messages.js';
 import { now } from './views/now.js';
 import { heading } from './views/parts.js';
 import { needsToken } from './views/token.js';
@@ -208,7 +208,7 @@ export class Page {
     if (!this.#network?.isKnown) return;
     this.#drawnAt = Date.now();
     this.#complete(this.context);
-    const draw = () => render(this.#main, [this.#notice(), this.#alarm(), this.#content()]);
+    const draw = () => render(this.#main, [this.#notice(), this.#alarm(), oldChain(this.#network?.last), this.#content()]);
     draw();
     if (measure(this.#main)) draw();
   }

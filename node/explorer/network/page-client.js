@@ -10,8 +10,19 @@ export function withToken(url) {
   return new Endpoint(url, token ? { 'Tintype-Token': token } : {});
 }
 
-/** A client whose tokens can change while it runs. */
+/**
+ * A client whose tokens can change while it runs. It refuses no answer for its age or for lack of a
+ * proof: the page is needed most when a node is in trouble, and says both beside the answer.
+ */
 export class PageClient extends Client {
+  /**
+   * @param {string[]} nodes
+   * @param {{ trust?: string }} [options]
+   */
+  constructor(nodes, options) {
+    super(nodes, { ...options, unverified: true, maxAge: Infinity });
+  }
+
   /** @param {string} url */
   endpoint(url) {
     return withToken(url);

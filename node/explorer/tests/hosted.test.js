@@ -60,7 +60,7 @@ test('an open page says where the blocks begin while the node prunes', async (t)
   await shows(page, 'bob', 'h1');
   const old = await alice.send({ kind: 'transfer', to: bob, amount: 4321 });
   await shows(page, 'alice sent 4,321 to bob');
-  while ((await client.get('/v1/status')).earliest_block <= old.height) await alice.send({ kind: 'transfer', to: 'cd'.repeat(32), amount: 1 });
+  while ((await client.get('/v1/status')).earliest_block <= old.height) await alice.send({ kind: 'transfer', to: 'cd'.repeat(32), amount: 1 }, { newAddress: true });
   // The history already began after block 1 while it still had the payment.
   await shows(page, /^(?!.*sent 4,321).*✓ verified here.*This history begins at block \d+/s);
   assert.doesNotMatch(await page.locator('main').innerText(), /sent 4,321|There is none/);

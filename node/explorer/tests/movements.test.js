@@ -10,7 +10,7 @@ useTestnet('--validators', '1');
 test('a transaction and the collector of its fee list their movements, or what the node lacks', async (t) => {
   await testnet.run('tx', 'fees', '--per-kib', '100', '--per-million-fuel', '1000', '--collector', 'dave');
   const dave = (await Key.import(await testnet.key('dave'))).address;
-  const pay = () => alice.send({ kind: 'transfer', to: 'ab'.repeat(32), amount: 1234 });
+  const pay = () => alice.send({ kind: 'transfer', to: 'ab'.repeat(32), amount: 1234 }, { newAddress: true });
   const { id, height } = await pay();
   const { fee } = await client.transaction(id);
   const page = await open(t, `/transaction/${id}`, { isAlone: true });

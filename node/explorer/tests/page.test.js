@@ -15,7 +15,7 @@ test('a payment appears as a sentence, has a page, and can be found', async (t) 
     { kind: 'put', space: 'diary', key: 'monday', value: 'rain' },
   ]);
   const unnamed = 'c0ffee11'.padEnd(64, '0');
-  await alice.send({ kind: 'transfer', to: unnamed, amount: 5 });
+  await alice.send({ kind: 'transfer', to: unnamed, amount: 5 }, { newAddress: true });
   const payment = page.locator('.live tr').filter({ hasText: 'alice sent 4,321 to bob' });
   await payment.getByRole('link', { name: id.slice(0, 8) }).click();
   await shows(page, 'alice sent 4,321 to bob', 'h1');
@@ -165,7 +165,7 @@ test('a slow search does not replace the result of a newer one', async (t) => {
 
 test('older transactions are added to a history, as far as it goes', async (t) => {
   const address = 'cd'.repeat(32);
-  await Promise.all(Array.from({ length: 130 }, (_, index) => alice.send({ kind: 'transfer', to: address, amount: index + 1 })));
+  await Promise.all(Array.from({ length: 130 }, (_, index) => alice.send({ kind: 'transfer', to: address, amount: index + 1 }, { newAddress: true })));
   const page = await open(t, `/account/${address}`);
   const rows = page.getByRole('table', { name: 'Transactions' }).getByRole('row');
   const older = page.getByRole('button', { name: 'Show older ones' });

@@ -21,7 +21,7 @@ export let bob;
 export function useTestnet(...flags) {
   before(async () => {
     testnet = await startTestnet(...flags);
-    client = new Client(testnet.nodes.map(({ http }) => http));
+    client = new Client(testnet.nodes.map(({ http }) => http), { unverified: true });
     alice = client.sender(await Key.import(await testnet.key('alice')));
     bob = (await Key.import(await testnet.key('bob'))).address;
   });

@@ -3,7 +3,7 @@
 import { h } from '../lib/element.js';
 import { link } from '../lib/routes.js';
 import { asSentence, count } from '../lib/text.js';
-import { command, firstKept, hash, heading, proof, withCommands } from './parts.js';
+import { command, firstKept, hash, heading, notCurrent, oldAge, proof, withCommands } from './parts.js';
 
 /** @type {() => Content} */
 export const notFound = () => heading('There is no such page', h('a', { href: link('') }, 'Go to the first page'));
@@ -31,9 +31,15 @@ export function failure({ code, message, help, details }, context) {
     h('span', { class: code === 'verification_failed' ? 'bad' : null }, title),
     withCommands(`${asSentence(`${message}`)} ${asSentence(`${help ?? ''}`)}`),
     (code === 'pruned' || (code === 'not_found' && !isProven)) && firstKept(context),
-    code === 'not_found' && chain && proof(isProven, chain),
+    code === 'not_found' && chain && [context.route.at === undefined && notCurrent(details?.time), proof(isProven, chain)],
   );
 }
+
+/** Says on every page that the nodes have no recent block. @type {(last: { height: number, time: number } | undefined) => Content} */
+export const oldChain = (last) =>
+  last &&
+  oldAge(last.time) &&
+  h('p', { class: 'alarm old' }, `The newest block that this page has seen, ${count(last.height)}, is ${oldAge(last.time)} old by this computer’s clock. It knows nothing of later changes.`);
 
 /** @type {(reset: import('../network/network.js').Reset, dismiss: () => void) => Content} */
 export const wentBack = ({ from, isNewChain }, dismiss) =>

@@ -1,10 +1,11 @@
 // What several pages have in common.
 
+import { MAX_AGE_MS } from '../../clients/javascript/src/age.js';
 import { colorOf } from '../drawings/drawing.js';
 import { h } from '../lib/element.js';
 import { atHeight, link } from '../lib/routes.js';
 import { account, foreign, sentence } from '../lib/sentences.js';
-import { count, listed, moment, short } from '../lib/text.js';
+import { count, duration, listed, moment, short } from '../lib/text.js';
 
 /** The first lines of a page. @type {(title: Content, ...below: Content[]) => Content} */
 export const heading = (title, ...below) =>
@@ -66,13 +67,19 @@ export function proof(isVerified, { trust }) {
   return h('a', { href: link('verification') }, isVerified ? 'proven, if the genesis of this node is right' : 'not verified');
 }
 
+/** The age of a block that is too old to stand for the present. @type {(time: number | null | undefined) => string | null} */
+export const oldAge = (time) => (time && Date.now() - time > MAX_AGE_MS ? duration(Date.now() - time) : null);
+
+/** Marks an answer about the present that comes from an old block. @type {(time: number | null | undefined) => Content} */
+export const notCurrent = (time) => oldAge(time) && [h('span', { class: 'bad' }, `${oldAge(time)} old, not current`), ' · '];
+
 /**
  * Which state a page shows, and whether it is verified.
- * @type {(address: string, at: number | undefined, state: { height: number, verified: boolean }, chain: Chain) => Content}
+ * @type {(address: string, at: number | undefined, state: { height: number, time: number | null, verified: boolean }, chain: Chain) => Content}
  */
-export const source = (address, at, { height, verified }, chain) => [
+export const source = (address, at, { height, time, verified }, chain) => [
   ['As of block ', block(height), ' · '],
-  at !== undefined && [h('a', { href: atHeight(address) }, 'show it now'), ' · '],
+  at === undefined ? notCurrent(time) : [h('a', { href: atHeight(address) }, 'show it now'), ' · '],
   proof(verified, chain),
 ];
 

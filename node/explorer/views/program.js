@@ -20,11 +20,11 @@ export const hasProgram = (space) => isProgram(space).catch(() => false);
  * @type {(client: Client, name: string, at?: number) => Promise<any>}
  */
 async function readProgram(client, name, at) {
-  const { owner: address, height } = await client.space(name, { height: at });
+  const { owner: address, height, time } = await client.space(name, { height: at });
   const { value, verified } = await client.record(`program/${address}`, 'program', { height }).catch((error) => {
     throw error.code === 'not_found' ? Object.assign(error, { message: `there is no program ${name}` }) : error;
   });
-  return { ...JSON.parse(`${value}`), name, address, height, verified };
+  return { ...JSON.parse(`${value}`), name, address, height, time, verified };
 }
 
 /** @type {(client: Client, program: any) => Promise<any>} */

@@ -7,7 +7,7 @@ import { h } from '../lib/element.js';
 import { link, text } from '../lib/routes.js';
 import { foreign } from '../lib/sentences.js';
 import { asSentence, count, short, shortened } from '../lib/text.js';
-import { card, empty, firstKept, heading, proof, rows as table, withCommands } from './parts.js';
+import { card, empty, firstKept, heading, notCurrent, proof, rows as table, withCommands } from './parts.js';
 import { hasProgram } from './program.js';
 import { findReference, findRoot, referenceForm, ROOT_BLOCKS } from './search-state.js';
 
@@ -121,7 +121,7 @@ export const results = {
     const query = text(context.route.names[0]);
     const mistake = found.length === 0 && mistakeIn(query);
     const absence = found.length === 0 && context.local.absence;
-    if (absence) return heading('This reference is not recorded', withCommands(`${absence.message}.`), proof(absence.details.verified, context.chain));
+    if (absence) return heading('This reference is not recorded', withCommands(`${absence.message}.`), [notCurrent(absence.details.time), proof(absence.details.verified, context.chain)]);
     return [
       heading(
         found.length > 0 ? 'Found' : 'Nothing was found',

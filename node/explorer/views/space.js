@@ -49,7 +49,7 @@ export const space = {
     return [
       heading(
         foreign(name),
-        source(link('space', name), route.at, { height: page.height, verified: found.verified && page.verified }, chain),
+        source(link('space', name), route.at, { ...page, verified: found.verified && page.verified }, chain),
       ),
       h('div', { class: 'column aside' }, card('list', 'Space', null, about)),
       h(

@@ -52,7 +52,7 @@ export const state = {
       );
     const noSpaces = ['There are none. Try ', command('tintype tx space create notes --from alice')];
     return [
-      heading('The state of the chain', source(link('state'), route.at, { height, verified }, chain)),
+      heading('The state of the chain', source(link('state'), route.at, { height, time: spaces.time, verified }, chain)),
       h(
         'div',
         { class: 'column half' },

@@ -87,7 +87,7 @@ export class Client {
   #senders = new Map();
   #minHeight;
   #maxAge_ms;
-  /** The URLs of the nodes whose blocks may have any age. */
+  /** The URLs of the nodes whose blocks may have any age. @type {string[]} */
   #spaceFollowers;
   #endpoints;
   #freshness = new Freshness(this, (node, head, written) => this.#hasGoneBack(node, head, written));

@@ -35,7 +35,7 @@ export async function readEntry(from, path, name, height) {
   // The proof decides whether there is an entry, and not the node.
   if (!entry && (header || missing)) {
     const { code = 'not_found', message = 'there is no such entry', help } = missing ?? {};
-    throw new TintypeError(code, message, help, { verified: header !== null, height: (header ?? answer).height });
+    throw new TintypeError(code, message, help, { verified: header !== null, height: (header ?? answer).height, time: source(header, answer).time });
   }
   return { ...withoutProof(answer), ...entry, ...source(header, answer) };
 }

@@ -22,12 +22,12 @@ async function readRange(node, { height, state_root }, [from, to], limit) {
 
 /** A space or a record. @type {(node: Target, state: Source, name: any) => Promise<any>} */
 export async function entryByPlace(node, state, name) {
-  const { height, verified } = state;
+  const { height, time, verified } = state;
   const place = await placeOfName(name);
   const [entry] = (await readRange(node, state, [place, place])).entries;
   // Two names can have the same place.
   if (!entry || entry.space !== name.space || entry.key_hex !== name.key_hex) {
-    throw new TintypeError('not_found', `there is no such ${name.kind} at height ${height}`, 'check its name', { verified, height });
+    throw new TintypeError('not_found', `there is no such ${name.kind} at height ${height}`, 'check its name', { verified, height, time });
   }
   if (name.kind !== 'space') return { ...entry, ...state };
   const { spaces } = await request(node, `/v1/spaces${query({ height, after: beside(place, -1n), limit: 1 })}`);

@@ -47,10 +47,10 @@ const readRecord = (ask, key) =>
 /** @type {(ask: AskState, account: string, text: string) => Promise<AppliedReference>} */
 export async function readReference(ask, account, text) {
   const key = asRequest(() => referenceKey(readIdentity('tt', account, 'the account'), noteText('reference', text)));
-  const { value_hex, written_at, height, verified } = await readRecord(ask, key);
+  const { value_hex, written_at, height, time, verified } = await readRecord(ask, key);
   if (value_hex !== undefined) return { ...decode(referenceValue, value_hex), height: written_at, verified };
   const message = `${formatAddress(account)} has not applied this reference up to height ${height}`;
-  throw new TintypeError('not_found', message, ABSENCE_HELP, { height, verified });
+  throw new TintypeError('not_found', message, ABSENCE_HELP, { height, time, verified });
 }
 
 /** @type {(ask: AskState) => Promise<Unit | null>} */

@@ -95,7 +95,7 @@ test("a transaction's proof is its path, and a slow clock does not matter", asyn
   assert.ok((await client.history({ account: alice.address })).transactions.every(({ verified }) => verified));
   assert.equal((await client.transaction(id)).verified, true);
   const text = await client.saveProof({ transaction: id });
-  assert.ok(text.length < 8000 && !/"(block|movements|message)"/.test(text));
+  assert.ok(text.length < 8000 && !/"(transactions|movements|message)"/.test(text));
   assert.deepEqual((await verifyAnswer(text, testnet.genesis)).not_proven, []);
   for (const lie of [{ status: 'failed' }, { code: 'not_a_writer' }, { index: 5000 }, { height: 1 }, { block_hash: id }, { state_root: id }]) {
     alterAnswers(t, (answer) => answer.inclusion && Object.assign(answer, lie));

@@ -6,7 +6,7 @@ import { parseJson } from '../src/http.js';
 import { callOf, Client, programAddress } from '../src/index.js';
 import { actionOf, isSent, roleOf } from '../src/meaning.js';
 import { example } from './example.js';
-import { alterAnswers } from './faults.js';
+import { alterAnswers, asOldNode } from './faults.js';
 import { startTestnet } from './testnet.js';
 
 let testnet, client, alice, seller, opened, shown, released;
@@ -98,12 +98,17 @@ test('no JSON of a program keeps an answer from being read', () => {
   assert.deepEqual(parseJson(JSON.stringify(odd)), odd);
 });
 
+test('a failed call is explained by its receipt, also through a node without paths', async (t) => {
+  asOldNode(t, testnet.urls[0]);
+  const sender = new Client(testnet.urls[0], { trust: testnet.genesis }).sender(await testnet.key('alice'));
+  await assert.rejects(sender.call('escrow', 'missing'), { code: 'program_failed' });
+});
+
 test('a false receipt is not believed', async (t) => {
-  const { page } = (await client.get(`/v1/transactions/${released.id}`)).receipt;
-  let lie = { result: 2 };
-  alterAnswers(t, ({ receipt }) => Object.assign(receipt ?? {}, lie));
+  const { receipt_page } = (await client.get(`/v1/transactions/${released.id}?proof=true`)).inclusion;
+  alterAnswers(t, ({ receipt }) => Object.assign(receipt ?? {}, { result: 2 }));
   assert.equal((await client.receipt(opened.id)).result, 1);
-  lie = { page };
+  alterAnswers(t, ({ inclusion }) => Object.assign(inclusion ?? {}, { receipt_page }));
   await assert.rejects(client.receipt(opened.id), { code: 'verification_failed' });
 });
 
