@@ -4,9 +4,7 @@
 #![allow(clippy::print_stdout, reason = "the example prints its result")]
 
 use client::{Client, Options, ProofChecker, Sender, api::Account, paths};
-use ledger::{
-    genesis::Genesis, hash::Address, keys::SecretKey, transaction::Operation, units::Amount,
-};
+use ledger::{genesis::Genesis, keys::SecretKey, transaction::Operation, units::Amount};
 use std::{error::Error, fs, time::Duration};
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -17,14 +15,15 @@ fn main() -> Result<(), Box<dyn Error>> {
     let client = Client::new(url, url);
     let seed = hex::decode(fs::read_to_string(key)?.trim())?;
     let key = SecretKey::from_seed(seed.try_into().map_err(|_| "the key file is malformed")?);
-    let (to, amount): (Address, _) = (to.parse()?, Amount(amount.parse()?));
+    let genesis = Genesis::from_json(&fs::read(genesis)?)?;
+    let sender = Sender::new(&client)?.trusting(genesis.clone());
+    let (to, amount) = (sender.recipient(to)?, Amount(amount.parse()?));
     let options = Options {
         nonce: None,
         valid_for: None,
         wait: Some(Duration::from_secs(30)),
     };
-    let paid = Sender::new(&client)?.send(&key, &[Operation::Transfer { to, amount }], options)?;
-    let genesis = Genesis::from_json(&fs::read(genesis)?)?;
+    let paid = sender.send(&key, &[Operation::Transfer { to, amount }], options)?;
     let checker = ProofChecker::new(Some(genesis), &client);
     let path = paths::account(&to) + "?proof=true";
     let (answer, _) = checker.get_verified::<Account>(&path, &to)?;

@@ -23,9 +23,28 @@ pub struct Explained<T> {
     /// The last height at which a pending or unknown transaction can be committed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_valid: Option<Height>,
-    /// Only with a reference: whether this is the result of an earlier transaction, and nothing was done now.
+    /// Whether this is the result of an earlier call, and nothing was done twice. A call with a
+    /// reference always has it.
     #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
     pub repeated: Option<bool>,
+    /// Only from a sender, for a result in a block: whether its proof leads to a genesis that the
+    /// caller has given.
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub verified: Option<bool>,
+}
+
+impl<T> From<T> for Explained<T> {
+    fn from(answer: T) -> Self {
+        Self {
+            answer,
+            failed_operation: None,
+            receipt: None,
+            movements: None,
+            last_valid: None,
+            repeated: None,
+            verified: None,
+        }
+    }
 }
 
 impl<T> Deref for Explained<T> {

@@ -1,6 +1,6 @@
 //! Verifies a transaction by its path in a block's tree, without the block's other transactions.
 
-use crate::{Error, ErrorKind, Explained, ProofChecker, Result, code_text};
+use crate::{Explained, ProofChecker, Result, code_text};
 use api_types::{
     InclusionProof, Receipt, TransactionAnswer, TransactionProof, TransactionStatusKind,
 };
@@ -22,7 +22,7 @@ impl ProofChecker<'_> {
     /// that the answer names. Returns false if its header cannot be verified, and this is accepted.
     ///
     /// # Errors
-    /// [`ErrorKind::NotVerified`] if the proof is invalid, or contradicts the answer.
+    /// [`ErrorKind::NotVerified`](crate::ErrorKind::NotVerified) if the proof is invalid, or contradicts the answer.
     pub fn verify_transaction(
         &self,
         id: TxId,
@@ -84,15 +84,4 @@ pub fn proven_receipt(id: TxId, inclusion: &InclusionProof, header: &Header) -> 
     let receipts = page.transaction.receipts()?;
     let receipt = receipts.iter().find(|one| one.index == inclusion.index)?;
     Some(Receipt::new(id, receipt, Some(page.id())))
-}
-
-/// Words the `bad_request` with which a node of release 0.1.7 answers `?proof=true` for a
-/// transaction or a history. Other errors stay as they are.
-pub fn or_needs_update(error: Error, node: &str) -> Error {
-    if error.code != "bad_request" {
-        return error;
-    }
-    let message = format!("{node} gives no proof of a transaction: {error}");
-    Error::new(ErrorKind::NotVerified, "unverified", message)
-        .help("update the node to release 0.2.0 or later, or ask another one")
 }

@@ -53,7 +53,7 @@ pub use http::{
     BAD_CERTIFICATE_CODE, CATCH_UP_TIMEOUT, CaFile, Client, Credentials, DEFAULT_MAX_AGE, Lookup,
     Readiness, SeenBlock, WENT_BACK_CODE,
 };
-pub use inclusion::{AnswerWithProof, or_needs_update, proven_receipt};
+pub use inclusion::{AnswerWithProof, proven_receipt};
 pub use joined_history::{JoinedHistory, MissingHeights, get_joined_history, get_program_history};
 pub use key_range::{RecordsInOrder, get_range};
 pub use ledger;
@@ -72,7 +72,7 @@ pub use programs::{
 pub use proof_checker::{ProofChecker, light_block, light_block_or_later};
 pub use records::{SpaceRecords, get_first_records, get_records};
 pub use references::{get_reference, get_unit};
-pub use sender::{Options, Progress, Sender};
+pub use sender::{Options, Progress, Sender, forget_note};
 pub use statement::{ProvenParts, STATEMENT_LINES_MAX, Statement, StatementLine, get_statement};
 pub use transaction::{FoundTransaction, get_transaction};
 pub use trust_path::TrustPath;

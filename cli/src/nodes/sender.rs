@@ -11,6 +11,7 @@ pub use client::Options;
 use client::{Client, ErrorKind, Progress, Sender};
 use ledger::transaction::SignedTransaction;
 use serde_json::json;
+use std::{env, path::PathBuf};
 
 /// The name of this work for [`interrupt::set_unfinished`].
 const WORK: &str = "transaction";
@@ -23,7 +24,16 @@ const WORK: &str = "transaction";
 pub fn sender(client: &Client, context: &Context) -> Result<Sender> {
     let dir = &context.dir;
     let others = other_nodes(client, context)?;
-    let expected = chain_of(dir).ok().flatten();
+    let folder = Testnet::at(dir);
+    let genesis = folder
+        .genesis_file()
+        .exists()
+        .then(|| folder.genesis())
+        .transpose()?;
+    let expected = match &genesis {
+        Some(genesis) => Some(genesis.chain_id()),
+        None => chain_of(dir).ok().flatten(),
+    };
     let sender = match Sender::new(client) {
         // The node has died since it was chosen.
         Err(error) if error.kind == ErrorKind::Unreachable && context.nodes.len() != 1 => {
@@ -42,12 +52,17 @@ pub fn sender(client: &Client, context: &Context) -> Result<Sender> {
         return Err(Failure::new(Exit::Refused, "wrong_chain", message)
             .help("choose a --node and a --dir of the same chain"));
     }
-    // A single --node can mean one side of a partition.
+    // A single --node can mean one side of a partition. The review has checked the recipients.
     let mut sender = sender
+        .new_address()
+        .noting_in(None)
         .or_through(others)
         .spreading_pending(context.nodes.len() != 1);
     if expected.is_some() {
-        sender = sender.in_turns(Testnet::at(dir).sending_dir());
+        sender = sender.in_turns(folder.sending_dir());
+    }
+    if let Some(genesis) = genesis {
+        sender = sender.trusting(genesis);
     }
     let sender = sender.on_signed(|signed| interrupt::set_unfinished(WORK, unfinished(signed)));
     Ok(sender.on_progress(|progress| {
@@ -55,6 +70,17 @@ pub fn sender(client: &Client, context: &Context) -> Result<Sender> {
             interrupt::clear_unfinished(WORK);
         }
     }))
+}
+
+/// Where commands note undecided transactions: in their folder, or else among the user's own files.
+pub fn notes_dir(context: &Context) -> Option<PathBuf> {
+    if context.dir.is_dir() {
+        return Some(Testnet::at(&context.dir).sending_dir());
+    }
+    let given = env::var_os("XDG_STATE_HOME").map(PathBuf::from);
+    let state = given.filter(|dir| dir.is_absolute());
+    let state = state.or_else(|| Some(env::home_dir()?.join(".local/state")))?;
+    Some(state.join("tintype"))
 }
 
 /// The nodes that a transaction may be sent through if that of `client` dies.

@@ -17,7 +17,7 @@ use crate::{
     nodes::{
         context::Context,
         proofs::{proof_checker, verification_text},
-        sender::sender,
+        sender::{notes_dir, sender},
     },
     output::table::{fields, table},
     text::{
@@ -121,7 +121,10 @@ impl<'a> Submission<'a> {
             }
             _ => failure,
         })?;
-        let sender = sender(&client, context)?;
+        let mut sender = sender(&client, context)?.noting_in(notes_dir(context).as_deref());
+        if args.again {
+            sender = sender.again();
+        }
         let options = args.options();
         if args.dry_run {
             if let Some(first) = sender.first_result(key.address(), &operations).transpose() {

@@ -129,7 +129,7 @@ impl Testnet {
         self.dir.join("keys")
     }
 
-    /// Where commands agree on nonces, see [`client::Sender::in_turns`].
+    /// Where commands note undecided transactions and agree on nonces, see [`client::Sender::in_turns`].
     pub fn sending_dir(&self) -> PathBuf {
         self.dir.join(SENDING)
     }

@@ -224,6 +224,8 @@ pub fn replace(testnet: &Testnet, members: &[Member]) -> Result {
         .iter()
         .try_for_each(|member| member.dir.check_volumes())?;
     remove(&testnet.newest_block_file())?;
+    // Its notes are about transactions that the loaded chain must not get.
+    remove(&testnet.sending_dir())?;
     for member in members {
         remove(&Testnet::at(member.dir.path()).newest_block_file())?;
         let copy = NodeDir::new(copies.join(&member.name));

@@ -24,7 +24,7 @@ pub fn start(testnet: &Testnet, nodes: &[&str]) -> Result<Vec<Attack>> {
             let options = Options::waiting(None);
             while !stop.load(Ordering::Relaxed) {
                 let sent = Sender::new(&node.client)
-                    .and_then(|sender| sender.send(&key, &transfer, options));
+                    .and_then(|sender| sender.new_address().send(&key, &transfer, options));
                 pause(if sent.is_ok() { PACE } else { AFTER_REFUSAL });
             }
         }))

@@ -45,7 +45,8 @@ fn a_payment_during_a_partition_is_made_once() {
             amount: Amount(5),
         };
         let options = Options::waiting(Some(Duration::from_secs(seconds)));
-        Sender::new(&client)?.send_once(&alice, &[transfer], "INV-7", options)
+        let sender = Sender::new(&client)?.new_address();
+        sender.send_once(&alice, &[transfer], "INV-7", options)
     };
 
     testnet.run("testnet partition node0,node1 node2,node3");

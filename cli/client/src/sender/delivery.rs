@@ -1,28 +1,28 @@
-//! Sends one signed transaction until a node gives a verdict that can be relied on.
+//! Sends one signed transaction until its fate is proven, or the time is over.
 //!
-//! Once a request may have left, anything but a node's well-formed answer means "may be committed".
-//! The same bytes are then sent again, if possible through another node. From then on a refusal is
-//! final only if it shows that no block can contain the transaction. The same holds once a node has
-//! accepted it.
+//! A node's word decides only two things: that the transaction is pending, and that it is refused
+//! at first sight. Any other claim needs [evidence](super::evidence). Without that, and after any
+//! unclear answer, the transaction "may be committed": the same bytes are sent again, if possible
+//! through another node, and no refusal is final any more.
 
 use super::{
-    Options, account,
+    Options,
+    evidence::{Evidence, Fate},
     nodes::SenderNodes,
     outcome::{
-        Verdict, is_verdict_on, may_be_committed_elsewhere, may_be_outdated, may_pass,
+        Verdict, claims_death, code_of, is_about_nonce, is_verdict_on, may_be_outdated, may_pass,
         possibly_committed, reason_of,
     },
-    sign_with_nonce,
+    signing::{account, sign_with_nonce},
     spread::Spread,
     turn::{LastSent, Turn},
 };
-use crate::{Error, ErrorKind, Result, http::PostFailure, paths};
+use crate::{AnswerWithProof, Error, ErrorKind, Result, http::PostFailure, paths};
 use api_types::TransactionStatusKind;
 use ledger::{
     codec,
     hash::TxId,
     keys::SecretKey,
-    meaning::Reason,
     transaction::{Operation, SignedTransaction},
     units::{Amount, Nonce},
 };
@@ -33,13 +33,15 @@ pub(super) const SUBMIT_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long a caller that does not wait for the block goes on after the first failure.
 const RESEND_TIMEOUT: Duration = Duration::from_secs(5);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(1);
+/// So many nodes get a transaction that the first has dropped for a reason that will last.
+const DROPS_MAX: usize = 3;
 /// How long another node may take to say whether it has a transaction.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long the node holds one waiting request, in seconds. In two such steps, gossip brings an
 /// earlier transaction that another node still has.
 const WAIT_STEP_S: u64 = 3;
 /// How much longer than that its answer may take.
-const WAIT_SLACK: Duration = Duration::from_secs(5);
+pub(super) const WAIT_SLACK: Duration = Duration::from_secs(5);
 
 pub(super) struct Delivery<'a> {
     nodes: &'a SenderNodes<'a>,
@@ -48,17 +50,42 @@ pub(super) struct Delivery<'a> {
     /// Whether to wait for the block.
     waits: bool,
     turn: Option<Turn>,
-    /// The key, if this call has chosen the nonce. Then no earlier call has sent these bytes.
+    /// The key, if the sender has chosen the nonce. Then nobody else has sent these bytes.
     key: Option<&'a SecretKey>,
+    /// Why a node may have the transaction without having said so.
+    doubt: Option<Error>,
 }
 
-type Attempt = std::result::Result<Verdict, PostFailure>;
+/// How a delivery has ended.
+pub(super) enum Delivered {
+    Proven(Fate),
+    /// A node says that the transaction is pending, refused at first sight, or dropped.
+    Claimed(Verdict),
+}
+
+impl Delivered {
+    pub fn verdict(self) -> Verdict {
+        match self {
+            Self::Proven(Fate::InBlock(verdict) | Fate::Dead(verdict)) | Self::Claimed(verdict) => {
+                verdict
+            }
+        }
+    }
+}
+
+/// What a node says about the transaction.
+enum Claim {
+    /// The answer to a `POST`, or to a lookup that did not wait.
+    AtOnce(Verdict),
+    /// The answer after the node had accepted the transaction, and the sender has waited.
+    Awaited(AnswerWithProof),
+}
 
 impl<'a> Delivery<'a> {
     pub fn new(
         nodes: &'a SenderNodes<'a>,
         signed: &'a SignedTransaction,
-        waits: bool,
+        wait: Option<Duration>,
         turn: Option<Turn>,
         key: Option<&'a SecretKey>,
     ) -> Self {
@@ -66,46 +93,46 @@ impl<'a> Delivery<'a> {
             nodes,
             signed,
             id: signed.id(),
-            waits,
+            waits: wait.is_some(),
             turn,
             key,
+            doubt: None,
         }
     }
 
-    pub fn run(mut self) -> Result<Verdict> {
-        // Why a node may have the transaction without having said so.
-        let mut doubt: Option<Error> = None;
-        let (mut failed_at, mut attempt) = (None, 0);
+    /// Sets whether an earlier call may have given the transaction to a node.
+    pub fn sent_before(self, is_sent: bool) -> Self {
+        let doubt = is_sent.then(|| unproven("unreachable", "an earlier call has sent it"));
+        Self { doubt, ..self }
+    }
+
+    pub fn run(mut self) -> Result<Delivered> {
+        let (mut failed_at, mut attempt, mut gap) = (None, 0, None);
         loop {
             attempt += 1;
-            let cause = match (self.attempt(), &doubt) {
-                (Ok(verdict), _)
-                    if verdict.status == TransactionStatusKind::Unknown && may_pass(&verdict) =>
-                {
-                    let code = verdict.code.clone().unwrap_or_default();
-                    let error = Error::new(ErrorKind::Unreachable, code, reason_of(&verdict));
-                    doubt.insert(error).clone()
-                }
-                (Ok(verdict), Some(doubt)) if may_be_committed_elsewhere(&verdict) => {
-                    let message = format!("{doubt}; then a node said: {}", reason_of(&verdict));
-                    let doubt = doubt.clone();
-                    Error { message, ..doubt }
-                }
-                (Ok(verdict), _) => return Ok(self.with_last_valid(verdict)),
-                (Err(PostFailure::Refused(error)), None) => return Err(error),
-                (Err(PostFailure::Unclear(error)), _) => doubt.insert(error).clone(),
-                (Err(PostFailure::NotSent(error) | PostFailure::Refused(error)), _) => error,
+            let cause = match self.attempt() {
+                Ok(claim) => match self.judge(claim, attempt, &mut gap) {
+                    Ok(delivered) => return Ok(delivered),
+                    Err(doubt) => self.doubt.insert(doubt).clone(),
+                },
+                Err(PostFailure::Refused(error)) if self.needs_proof(&error.code) => self
+                    .doubt
+                    .insert(unproven(&error.code, &error.message))
+                    .clone(),
+                Err(PostFailure::Refused(error)) if self.doubt.is_none() => return Err(error),
+                Err(PostFailure::Unclear(error)) => self.doubt.insert(error).clone(),
+                Err(PostFailure::NotSent(error) | PostFailure::Refused(error)) => error,
             };
             let failed_at = *failed_at.get_or_insert_with(Instant::now);
             let may_go_on = self.waits || failed_at.elapsed() < RESEND_TIMEOUT;
-            if may_go_on && (self.nodes.replace() || doubt.is_some()) {
+            if may_go_on && (self.nodes.replace() || self.doubt.is_some()) {
                 self.nodes.pause(retry_delay(attempt));
                 if self.nodes.has_time() {
                     continue;
                 }
             }
             let last_valid = self.signed.transaction.last_valid;
-            return Err(match (doubt, self.key) {
+            return Err(match (self.doubt, self.key) {
                 (Some(_), _) => possibly_committed(cause, self.signed),
                 (None, Some(_)) => cause.with_details(&json!({"id": self.id, "status": "failed"})),
                 // An earlier call may have sent the same bytes.
@@ -116,17 +143,65 @@ impl<'a> Delivery<'a> {
         }
     }
 
-    /// Nodes of earlier releases do not name this height. No later block can have a transaction
-    /// whose nonce is used, which `not_found` means.
-    fn with_last_valid(&self, mut verdict: Verdict) -> Verdict {
-        let is_decided = verdict.height.is_some()
-            || verdict.is_rejected()
-            || verdict.code.as_deref() == Some("not_found");
-        verdict.last_valid = (!is_decided).then_some(self.signed.transaction.last_valid);
-        verdict
+    /// The end of the delivery, or the reason to go on.
+    fn judge(&self, claim: Claim, attempt: u32, gap: &mut Option<Nonce>) -> Result<Delivered> {
+        let (is_repeat, claim) = match claim {
+            Claim::AtOnce(answer) => (
+                true,
+                AnswerWithProof {
+                    answer,
+                    proof: None,
+                },
+            ),
+            Claim::Awaited(claim) => (false, claim),
+        };
+        let node = self.nodes.node();
+        let evidence = Evidence::new(self.nodes, self.signed);
+        if claim.answer.height.is_some() {
+            let mut verdict = evidence.in_block(&node, claim)?;
+            if is_repeat {
+                verdict.answer.word_as_past();
+            }
+            return Ok(Delivered::Proven(Fate::InBlock(verdict)));
+        }
+        let mut verdict = claim.answer;
+        let code = code_of(&verdict).to_owned();
+        // No later block can have a transaction whose nonce is used, which `not_found` means.
+        let is_open = !verdict.is_rejected() && code != "not_found";
+        verdict.last_valid = is_open.then_some(self.signed.transaction.last_valid);
+        let is_refusal = verdict.is_rejected() && self.doubt.is_none() && !self.needs_proof(&code);
+        if verdict.status == TransactionStatusKind::Pending || is_refusal {
+            return Ok(Delivered::Claimed(verdict));
+        }
+        if let Some(fate) = evidence.fate(&node) {
+            return Ok(Delivered::Proven(fate));
+        }
+        if let (Some(key), "future_nonce") = (self.key, &*code) {
+            *gap = self.fill_gap(key, *gap);
+        }
+        let is_lasting_drop =
+            verdict.status == TransactionStatusKind::Unknown && !may_pass(&verdict);
+        if is_lasting_drop && attempt as usize >= self.nodes.all.len().min(DROPS_MAX) {
+            return Ok(Delivered::Claimed(verdict));
+        }
+        if claims_death(&code) {
+            let why = format!(
+                "no node proves what {} says: {}",
+                node.name(),
+                reason_of(&verdict)
+            );
+            return Err(unproven("unproven", &why));
+        }
+        Err(unproven(&code, reason_of(&verdict)))
     }
 
-    fn attempt(&mut self) -> Attempt {
+    /// Whether a refusal with this code would make somebody sign with another nonce. A caller that
+    /// has chosen the nonce itself learns at once that it does not fit yet.
+    fn needs_proof(&self, code: &str) -> bool {
+        claims_death(code) || self.key.is_some() && is_about_nonce(code)
+    }
+
+    fn attempt(&mut self) -> std::result::Result<Claim, PostFailure> {
         let mut verdict = self.post()?;
         // A node that starts, stops or is overloaded has not taken it, but another one may.
         for _ in 1..self.nodes.all.len() {
@@ -154,10 +229,10 @@ impl<'a> Delivery<'a> {
                 node: self.nodes.node().url().to_owned(),
             });
         }
-        match self.waits && is_on_node {
-            true => self.wait_for_block(verdict).map_err(PostFailure::Unclear),
-            false => Ok(self.explained(self.unless_known_elsewhere(verdict))),
+        if self.waits && is_on_node {
+            return self.wait_for_block(verdict).map_err(PostFailure::Unclear);
         }
+        Ok(Claim::AtOnce(self.unless_known_elsewhere(verdict)))
     }
 
     /// A node refuses bytes at first sight although an earlier call has given them to another one.
@@ -180,13 +255,14 @@ impl<'a> Delivery<'a> {
             .filter(|found| !found.is_rejected())
             .max_by_key(|found| found.height)
         {
+            // The next attempt gets its proof from another node, if this one has none.
             Some(found) if found.height.is_some() => found,
             Some(_) => undecided(verdict),
             None => verdict,
         }
     }
 
-    fn post(&self) -> Attempt {
+    fn post(&self) -> std::result::Result<Verdict, PostFailure> {
         let (node, body) = (self.nodes.node(), [hex::encode(codec::encode(self.signed))]);
         // The node's share of the time limits its silence, but not an upload that advances.
         let patience = node.timeout(SUBMIT_TIMEOUT);
@@ -220,27 +296,13 @@ impl<'a> Delivery<'a> {
         })
     }
 
-    /// The answer to a repeated `POST` says less about a failure in a block than a lookup does.
-    /// A node of an earlier release also words it as if it had just happened.
-    fn explained(&self, mut verdict: Verdict) -> Verdict {
-        let has_failed = verdict.status == TransactionStatusKind::Failed && !verdict.is_rejected();
-        let may_have_receipt = verdict.code == Some(crate::code_text(Reason::Program.code()));
-        if has_failed && (verdict.failed_operation.is_none() || may_have_receipt) {
-            let found = self.look_up(0).ok();
-            let is_same =
-                |found: &Verdict| (found.status, found.height) == (verdict.status, verdict.height);
-            verdict = found.filter(is_same).unwrap_or(verdict);
-        }
-        verdict.answer.word_as_past();
-        verdict
-    }
-
-    fn look_up(&self, seconds: u64) -> Result<Verdict> {
-        let path = paths::transaction(&self.id) + &format!("?wait={seconds}");
+    fn look_up(&self, seconds: u64) -> Result<AnswerWithProof> {
         // The node is silent while it waits, so its share of the time does not apply.
         let node = self.nodes.node().with_deadline(self.nodes.deadline);
-        let limit = Duration::from_secs(seconds) + self.slack();
-        self.checked(Some(node.get_within(&path, limit)?))
+        let evidence = Evidence::new(self.nodes, self.signed);
+        let AnswerWithProof { proof, answer } = evidence.look_up(&node, seconds, self.slack())?;
+        let answer = self.checked(Some(answer))?;
+        Ok(AnswerWithProof { proof, answer })
     }
 
     /// The part of the remaining time for which a node may be silent, see [`SenderNodes::node`].
@@ -258,41 +320,48 @@ impl<'a> Delivery<'a> {
     }
 
     /// Waits until the transaction is committed or dropped, or the time is over.
-    fn wait_for_block(&self, mut verdict: Verdict) -> Result<Verdict> {
+    fn wait_for_block(&self, answer: Verdict) -> Result<Claim> {
+        let mut claim = AnswerWithProof {
+            answer,
+            proof: None,
+        };
         let (mut early_answers, mut gap) = (0, None);
         let mut spread = Spread::new(self.signed, &self.nodes.node());
+        let mut step_started = Instant::now();
         while self.nodes.has_time() {
             let seconds = self.share().as_secs().clamp(1, WAIT_STEP_S);
-            let requested_at = Instant::now();
-            verdict = match self.look_up(seconds) {
+            claim = match self.look_up(seconds) {
                 // The deadline has cut the request short.
                 Err(_) if !self.nodes.has_time() => break,
                 found => found?,
             };
-            // Other nodes have the transaction by now. Earlier releases call every drop a failure.
-            if holds_only_here(&verdict) {
-                return Ok(undecided(verdict));
+            // Other nodes have the transaction by now.
+            if holds_only_here(&claim.answer) {
+                claim.answer = undecided(claim.answer);
             }
-            if verdict.status != TransactionStatusKind::Pending {
+            if claim.answer.status != TransactionStatusKind::Pending {
                 break;
             }
             // A node with too many waiting clients answers some of them early.
-            if requested_at.elapsed() < Duration::from_secs(seconds) {
+            if step_started.elapsed() < Duration::from_secs(seconds) {
                 early_answers += 1;
                 self.nodes.pause(retry_delay(early_answers));
-            } else if self.nodes.spreads_pending
+                continue;
+            }
+            if self.nodes.spreads_pending
                 && let Some((index, answer)) = spread.better_node(self.nodes)
             {
                 self.nodes.current.set(index);
                 if answer.status != TransactionStatusKind::Pending {
-                    return Ok(self.explained(answer));
+                    return Ok(Claim::AtOnce(answer));
                 }
                 gap = None;
             } else if let Some(key) = self.key {
                 gap = self.fill_gap(key, gap);
             }
+            step_started = Instant::now();
         }
-        Ok(verdict)
+        Ok(Claim::Awaited(claim))
     }
 
     /// If an earlier transaction of the account was dropped, this one waits for its nonce. Returns
@@ -314,7 +383,7 @@ impl<'a> Delivery<'a> {
             };
             let signed = sign_with_nonce(self.nodes, key, &nothing, missing, options).ok()?;
             // If this is refused or lost, the gap is found again.
-            let _ = Delivery::new(self.nodes, &signed, false, None, None).post();
+            let _ = Delivery::new(self.nodes, &signed, None, None, None).post();
             return read_gap();
         }
         Some(missing)
@@ -323,7 +392,12 @@ impl<'a> Delivery<'a> {
 
 /// Whether a node has rejected a transaction that another node could still get into a block.
 fn holds_only_here(verdict: &Verdict) -> bool {
-    verdict.is_rejected() && !matches!(verdict.code.as_deref(), Some("stale_nonce" | "expired"))
+    verdict.is_rejected() && !claims_death(code_of(verdict))
+}
+
+/// The reason why a transaction may be committed.
+fn unproven(code: &str, why: &str) -> Error {
+    Error::new(ErrorKind::Unreachable, code.to_owned(), why)
 }
 
 /// A rejection of a transaction that some node has accepted.

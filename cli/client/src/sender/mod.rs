@@ -1,50 +1,53 @@
-//! Signs transactions, sends them, and waits until they are committed.
+//! Signs transactions, sends them, and reports only what is proven about them.
 //!
-//! A transaction is signed again with a new nonce only after the node reported that it is in no block and never will be. As long as it
-//! could still be committed it is never replaced, so no operation is applied twice.
-//!
-//! If the node dies or its answer is unclear, the same signed transaction is sent again, see
-//! [`delivery`].
+//! [`payment`] signs a transaction, and [`delivery`] sends its bytes until there is [`evidence`] of
+//! its fate. A call moves to a new nonce only on proof that another transaction has used the old
+//! one, so no node can make it pay twice. A call that ends without proof leaves one of the
+//! [`notes`], which an identical call takes over. `docs/reference/transactions.md` has the rule,
+//! which all clients share.
 //!
 //! A node that is behind, or two senders at once, can give two equal payments the same nonce. Their
 //! signatures are salted, so their ids differ: one wins, and the other is signed again.
 
 mod delivery;
+mod evidence;
 mod nodes;
+mod notes;
 mod once;
 mod outcome;
+mod payment;
+mod recipients;
+mod signing;
 mod spread;
+mod trust;
 mod turn;
 
-use crate::{Client, Error, ErrorKind, Explained, ProofChecker, Result, get_prices, paths};
-use api_types::{DryRun, TransactionAnswer, TransactionStatusKind};
-use delivery::{Delivery, SUBMIT_TIMEOUT, retry_delay};
+pub use notes::forget_note;
+
+use crate::{Client, Error, ErrorKind, Explained, Result, paths};
+use api_types::{DryRun, TransactionAnswer};
+use delivery::{Delivered, Delivery, SUBMIT_TIMEOUT};
 use ledger::{
     codec,
+    genesis::Genesis,
     hash::{Address, ChainId, TxId},
     keys::SecretKey,
-    meaning::Meaning,
-    transaction::{Operation, SignedTransaction, TRANSACTION_BYTES_MAX, Transaction},
-    units::{Height, Nonce},
+    transaction::{Operation, SignedTransaction, TRANSACTION_BYTES_MAX},
+    units::Nonce,
 };
 use nodes::SenderNodes;
-use outcome::{Verdict, check_outcome, lost_nonce_race};
+use notes::{HeldNote, Notes};
+use outcome::check_outcome;
+use payment::Payment;
+use recipients::ConfirmedAddresses;
+use signing::{account, sign_with_nonce};
 use std::{
     cell::Cell,
-    path::PathBuf,
-    time::{Duration, Instant},
+    path::{Path, PathBuf},
+    sync::{Arc, Mutex},
+    time::Duration,
 };
-use turn::{LastSent, Turn};
-
-/// How often a transaction is signed again because another client used its nonce. If the client waits, it tries for as long as it waits.
-const ATTEMPTS_MAX: u32 = 10;
-/// How long a transaction may take from one node to another.
-const SPREAD_TIMEOUT: Duration = Duration::from_secs(1);
-const SPREAD_POLL: Duration = Duration::from_millis(3);
-/// For how many blocks a transaction stays valid by default. A node that is behind uses some up.
-const VALID_BLOCKS: u64 = 10_000;
-/// How many last valid heights a key in a device chooses from.
-const DEVICE_HEIGHTS: u64 = 16_384;
+use trust::SenderTrust;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Options {
@@ -69,7 +72,10 @@ impl Options {
     }
 }
 
-/// Signs and sends transactions.
+/// Signs and sends transactions, and verifies their results.
+///
+/// Keep one sender for many calls: if a call ends undecided, an identical call through the same
+/// sender waits for that transaction instead of paying twice.
 pub struct Sender {
     /// The node to send through, and those that can replace it.
     nodes: Vec<Client>,
@@ -81,6 +87,20 @@ pub struct Sender {
     /// Where the processes of this user take turns, see [`turn`].
     turns: Option<PathBuf>,
     spreads_pending: bool,
+    trust: SenderTrust,
+    notes: Option<Notes>,
+    /// The note of the last result. It stays in its folder until the caller has had time to show
+    /// that result, which is until the next result or the end of this sender.
+    settled: Cell<Option<HeldNote>>,
+    pays_again: bool,
+    confirmed: Arc<Mutex<ConfirmedAddresses>>,
+    accepts_new_addresses: bool,
+}
+
+impl Drop for Sender {
+    fn drop(&mut self) {
+        self.settled.take().into_iter().for_each(HeldNote::forget);
+    }
 }
 
 /// How far a transaction is.
@@ -88,7 +108,7 @@ pub struct Sender {
 pub enum Progress {
     /// It is signed and will be sent now. From here on it may be committed, whatever happens to the client.
     Signed(TxId),
-    /// The node has said what became of it.
+    /// Its call has a result.
     Settled(TxId),
 }
 
@@ -107,14 +127,68 @@ impl Sender {
             on_signed: None,
             turns: None,
             spreads_pending: true,
+            trust: SenderTrust::default(),
+            notes: Some(Notes::Memory(Arc::default())),
+            settled: Cell::new(None),
+            pays_again: false,
+            confirmed: Arc::default(),
+            accepts_new_addresses: false,
         })
+    }
+
+    /// Signs for the chain of this genesis, and verifies results from it. Without one, a sender
+    /// takes the chain of its first node, verifies results on that chain, and sets `verified` to false.
+    #[must_use]
+    pub fn trusting(mut self, genesis: Genesis) -> Self {
+        self.chain = genesis.chain_id();
+        self.trust = SenderTrust::given(genesis);
+        self
+    }
+
+    /// A sender that pays although an identical call of this one was left undecided.
+    #[must_use]
+    pub fn again(&self) -> Self {
+        let mut sender = self.sharing();
+        sender.pays_again = true;
+        sender
+    }
+
+    /// A sender that also gives money and rights to addresses and keys that the chain does not know.
+    /// See also [`Sender::recipient`].
+    #[must_use]
+    pub fn new_address(&self) -> Self {
+        let mut sender = self.sharing();
+        sender.accepts_new_addresses = true;
+        sender
+    }
+
+    /// A sender with the same settings, which shares what this one has learned and noted.
+    fn sharing(&self) -> Self {
+        Self {
+            nodes: self.nodes.clone(),
+            current: self.current.clone(),
+            turns: self.turns.clone(),
+            trust: self.trust.clone(),
+            notes: self.notes.clone(),
+            settled: Cell::new(None),
+            confirmed: self.confirmed.clone(),
+            ..*self
+        }
+    }
+
+    /// Notes undecided transactions in this folder instead of in memory, so that another process can
+    /// take them over. With `None`, no call takes another one over.
+    #[must_use]
+    pub fn noting_in(mut self, dir: Option<&Path>) -> Self {
+        self.notes = dir.map(Notes::in_folder);
+        self
     }
 
     /// Uses this folder to agree on nonces with other processes that send from the same accounts.
     #[must_use]
-    pub fn in_turns(self, dir: PathBuf) -> Self {
-        let turns = Some(dir);
-        Self { turns, ..self }
+    pub fn in_turns(mut self, dir: PathBuf) -> Self {
+        self.turns = Some(dir);
+        self
     }
 
     /// Sends through one of these nodes if the first one does not answer any more, is behind, or
@@ -130,11 +204,9 @@ impl Sender {
     /// Sets whether a transaction that stays pending is also given to the other nodes, as it is by
     /// default. Turn this off to test one side of a partition.
     #[must_use]
-    pub fn spreading_pending(self, spreads_pending: bool) -> Self {
-        Self {
-            spreads_pending,
-            ..self
-        }
+    pub const fn spreading_pending(mut self, spreads_pending: bool) -> Self {
+        self.spreads_pending = spreads_pending;
+        self
     }
 
     /// The node that the next call begins with.
@@ -149,6 +221,7 @@ impl Sender {
             all: &self.nodes,
             current: &self.current,
             chain: self.chain,
+            trust: &self.trust,
             deadline: first.deadline(),
             spreads_pending: self.spreads_pending,
         }
@@ -156,18 +229,16 @@ impl Sender {
 
     /// Calls `on_progress` before a transaction is sent, and when its outcome is known.
     #[must_use]
-    pub fn on_progress(self, on_progress: fn(Progress)) -> Self {
-        Self {
-            on_progress: Some(on_progress),
-            ..self
-        }
+    pub fn on_progress(mut self, on_progress: fn(Progress)) -> Self {
+        self.on_progress = Some(on_progress);
+        self
     }
 
     /// Calls `on_signed` with a transaction before it is sent.
     #[must_use]
-    pub fn on_signed(self, on_signed: fn(&SignedTransaction)) -> Self {
-        let on_signed = Some(on_signed);
-        Self { on_signed, ..self }
+    pub fn on_signed(mut self, on_signed: fn(&SignedTransaction)) -> Self {
+        self.on_signed = Some(on_signed);
+        self
     }
 
     /// The chain that transactions are signed for.
@@ -185,9 +256,12 @@ impl Sender {
     ///
     /// # Errors
     /// [`ErrorKind::Refused`] if the transaction is rejected or fails, [`ErrorKind::Failed`] on a timeout.
-    /// [`ErrorKind::Unreachable`] if no clear answer came, or the transaction was dropped after a
-    /// node had accepted it. Unless `details["status"]` is `failed`, a transaction whose `id` is in
-    /// the details may still be committed until the height `last_valid`: do not send a new one.
+    /// [`ErrorKind::Unreachable`] if no proof came, or the transaction was dropped after a node had
+    /// accepted it. Unless `details["status"]` is `failed`, a transaction whose `id` is in the details
+    /// may still be committed until the height `last_valid`. The same call then waits for that
+    /// transaction again, or fails with `already_sent` after ten minutes, see [`Sender::again`].
+    ///
+    /// `new_address` if the chain does not know a recipient, see [`Sender::new_address`].
     pub fn send(
         &self,
         key: &SecretKey,
@@ -206,7 +280,14 @@ impl Sender {
     ) -> Result<Explained<TransactionAnswer>> {
         let nodes = self.nodes(options.wait);
         once::send(&nodes, key.address(), operations, || {
-            self.send_anew(&nodes, key, operations, options)
+            let payment = Payment {
+                sender: self,
+                nodes: &nodes,
+                key,
+                operations,
+                options,
+            };
+            payment.run()
         })
     }
 
@@ -237,30 +318,6 @@ impl Sender {
         once::first_result(&self.nodes(None), account, operations)
     }
 
-    fn send_anew(
-        &self,
-        nodes: &SenderNodes<'_>,
-        key: &SecretKey,
-        operations: &[Operation],
-        options: Options,
-    ) -> Result<Verdict> {
-        let (start, mut attempt) = (Instant::now(), 0);
-        loop {
-            attempt += 1;
-            let mut verdict = self.attempt(nodes, key, operations, options)?;
-            let elapsed = u64::try_from(start.elapsed().as_millis()).unwrap_or(u64::MAX);
-            verdict.answer.elapsed_ms = Some(elapsed);
-            let has_attempts = options.wait.is_some() || attempt < ATTEMPTS_MAX;
-            let may_retry = options.nonce.is_none() && has_attempts && lost_nonce_race(&verdict);
-            if may_retry {
-                nodes.pause(retry_delay(attempt));
-            }
-            if !may_retry || !nodes.has_time() {
-                return check_outcome(verdict, options.wait);
-            }
-        }
-    }
-
     /// Sends a transaction that was signed before, and waits until it is committed if `wait` says so. Sending it again has no further effect.
     ///
     /// # Errors
@@ -285,10 +342,12 @@ impl Sender {
             transaction.account(),
             &transaction.operations,
             || {
-                check_outcome(
-                    self.submit(&nodes, signed, wait.is_some(), None, None)?,
-                    wait,
-                )
+                self.announce(signed)?;
+                let delivered = Delivery::new(&nodes, signed, wait, None, None).run()?;
+                if matches!(delivered, Delivered::Proven(_)) {
+                    self.settle(signed, None);
+                }
+                check_outcome(delivered.verdict(), wait)
             },
         )
     }
@@ -336,6 +395,7 @@ impl Sender {
         options: Options,
     ) -> Result<SignedTransaction> {
         let nodes = self.nodes(options.wait);
+        self.check_recipients(&nodes, key, operations)?;
         let nonce = match options.nonce {
             Some(nonce) => nonce,
             None => account(&nodes, &key.address())?.next_nonce,
@@ -343,46 +403,8 @@ impl Sender {
         sign_with_nonce(&nodes, key, operations, nonce, options)
     }
 
-    fn attempt(
-        &self,
-        nodes: &SenderNodes<'_>,
-        key: &SecretKey,
-        operations: &[Operation],
-        options: Options,
-    ) -> Result<Verdict> {
-        let address = key.address();
-        let turns = self.turns.as_ref().filter(|_| options.nonce.is_none());
-        // Sending works without a turn, so half of the time stays for it.
-        let limit = nodes.time_left().map(|left| left / 2);
-        let mut turn = turns.and_then(|dir| Turn::wait(dir, &address, limit));
-        let last_sent = turn.as_mut().and_then(Turn::last_sent);
-        let sign = || {
-            let nonce = match options.nonce {
-                Some(nonce) => nonce,
-                None => nonce_after(nodes, &address, last_sent.as_ref())?,
-            };
-            sign_with_nonce(nodes, key, operations, nonce, options)
-        };
-        let mut signed = sign();
-        for _ in 1..nodes.all.len() {
-            match &signed {
-                Err(e) if e.kind == ErrorKind::Unreachable && nodes.replace() => signed = sign(),
-                _ => break,
-            }
-        }
-        let key = options.nonce.is_none().then_some(key);
-        self.submit(nodes, &signed?, options.wait.is_some(), turn, key)
-    }
-
-    fn submit(
-        &self,
-        nodes: &SenderNodes<'_>,
-        signed: &SignedTransaction,
-        waits: bool,
-        turn: Option<Turn>,
-        key: Option<&SecretKey>,
-    ) -> Result<Verdict> {
-        let id = signed.id();
+    /// Checks that a transaction can be sent, and tells the caller that it will be.
+    fn announce(&self, signed: &SignedTransaction) -> Result {
         let size = codec::encode(signed).len();
         if size > TRANSACTION_BYTES_MAX {
             // Nodes end the connection while such a request arrives.
@@ -394,113 +416,15 @@ impl Sender {
         if let Some(on_signed) = self.on_signed {
             on_signed(signed);
         }
-        self.report(Progress::Signed(id));
-        let verdict = Delivery::new(nodes, signed, waits, turn, key).run()?;
-        nodes.remember(&verdict);
-        if verdict.height.is_some() || verdict.is_rejected() {
-            self.report(Progress::Settled(id));
-        }
-        Ok(verdict)
+        self.report(Progress::Signed(signed.id()));
+        Ok(())
     }
-}
 
-/// The next nonce of an account. If another process has just sent a transaction through another node, waits until this node has it, too.
-fn nonce_after(
-    nodes: &SenderNodes<'_>,
-    address: &Address,
-    last_sent: Option<&LastSent>,
-) -> Result<Nonce> {
-    let deadline = Instant::now() + SPREAD_TIMEOUT;
-    let mut next = account(nodes, address)?.next_nonce;
-    let Some(last) = last_sent.filter(|last| last.nonce >= next) else {
-        return Ok(next);
-    };
-    let on_its_way = || {
-        let node = nodes
-            .node()
-            .for_url(&last.node)
-            .with_deadline(nodes.deadline);
-        let path = paths::transaction(&last.id);
-        let answer = node.get_within::<TransactionAnswer>(&path, SPREAD_TIMEOUT);
-        answer.is_ok_and(|a| a.status != TransactionStatusKind::Unknown && !a.is_rejected())
-    };
-    // The chain may have been set back, or the transaction dropped.
-    if last.node == nodes.node().url() || !on_its_way() {
-        return Ok(next);
-    }
-    while last.nonce >= next && Instant::now() < deadline && nodes.has_time() {
-        std::thread::sleep(SPREAD_POLL);
-        next = account(nodes, address)?.next_nonce;
-    }
-    Ok(next)
-}
-
-fn sign_with_nonce(
-    nodes: &SenderNodes<'_>,
-    key: &SecretKey,
-    operations: &[Operation],
-    nonce: Nonce,
-    options: Options,
-) -> Result<SignedTransaction> {
-    let head = nodes.node().get::<api_types::Status>(paths::STATUS)?.height;
-    let valid_for = options.valid_for.unwrap_or(VALID_BLOCKS);
-    let mut transaction = Transaction {
-        chain: nodes.chain,
-        sender: key.public_key(),
-        nonce,
-        last_valid: Height(head.0.saturating_add(valid_for)),
-        operations: operations.to_vec(),
-    };
-    if options.nonce.is_some() && options.valid_for.is_some() {
-        return Ok(transaction.try_sign(key, None)?);
-    }
-    let mut salt = [0; 32];
-    ledger::random::fill(&mut salt);
-    if key.try_seed().is_none() && transaction.uses_nonce() {
-        vary_for_device(&nodes.node(), &mut transaction, options.valid_for)?;
-    }
-    Ok(transaction.try_sign(key, Some(&salt))?)
-}
-
-/// A device cannot salt its signature, so the transaction itself must differ from an equal one.
-/// Before protocol 11 only its last valid height can, which makes a collision rare.
-fn vary_for_device(node: &Client, transaction: &mut Transaction, valid_for: Option<u64>) -> Result {
-    let rules = get_prices(&ProofChecker::for_hints(node), node)?.rules;
-    let mut salt = [0; 16];
-    ledger::random::fill(&mut salt);
-    let blocks = ledger::random::number() % DEVICE_HEIGHTS;
-    match valid_for {
-        _ if rules.has_references => transaction
-            .operations
-            .push(Meaning::Salt(&salt).operation()),
-        None => transaction.last_valid = transaction.last_valid.after(blocks),
-        // The caller relies on its expiry.
-        Some(valid_for) => transaction.last_valid.0 -= blocks % valid_for.div_ceil(2).max(1),
-    }
-    Ok(())
-}
-
-fn account(nodes: &SenderNodes<'_>, address: &Address) -> Result<api_types::Account> {
-    let read = || {
-        let account = nodes.node().get(&paths::account(&address));
-        account.map_err(|error| nodes.unless_replaced(error))
-    };
-    let mut account = read();
-    if nodes.has_others()
-        && account
-            .as_ref()
-            .is_err_and(|error| error.code == "not_found")
-    {
-        nodes.move_to_newest();
-        account = read();
-    }
-    match account {
-        Err(error) if error.code == "not_found" => {
-            let message = format!("account {} does not exist", address.to_bech32());
-            Err(Error::new(ErrorKind::Refused, "unknown_account", message)
-                .help("the first transfer to an address creates its account"))
-        }
-        account => account,
+    /// Ends a transaction whose result needs no repeat.
+    fn settle(&self, signed: &SignedTransaction, note: Option<HeldNote>) {
+        self.report(Progress::Settled(signed.id()));
+        let before = self.settled.replace(note);
+        before.into_iter().for_each(HeldNote::forget);
     }
 }
 

@@ -1,8 +1,9 @@
 //! The nodes that one call of a sender can use, and the time that it has.
 
-use crate::{Client, Error, ErrorKind, SeenBlock, clock::now, paths};
-use api_types::{Status, TransactionAnswer};
-use ledger::{hash::ChainId, units::Height};
+use super::trust::SenderTrust;
+use crate::{Client, Error, ErrorKind, ProofChecker, Result, SeenBlock, paths};
+use api_types::Status;
+use ledger::{block::Header, hash::ChainId, units::Height};
 use std::{
     cell::Cell,
     time::{Duration, Instant},
@@ -12,8 +13,6 @@ use std::{
 const TIMER_TICK: Duration = Duration::from_millis(20);
 /// The least time that a node gets before another one is tried.
 const SHARE_MIN: Duration = Duration::from_secs(1);
-/// The transaction is committed, so its caller must not wait long for the time of its block.
-const BLOCK_TIME_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) struct SenderNodes<'a> {
     /// Never empty.
@@ -21,6 +20,7 @@ pub(super) struct SenderNodes<'a> {
     /// The index of the node in use. It outlasts the call.
     pub current: &'a Cell<usize>,
     pub chain: ChainId,
+    pub trust: &'a SenderTrust,
     pub deadline: Option<Instant>,
     /// Whether a transaction that stays pending goes to other nodes, too.
     pub spreads_pending: bool,
@@ -47,7 +47,29 @@ impl SenderNodes<'_> {
 
     /// The node in use, for the next few requests.
     pub fn node(&self) -> Client {
-        self.limited(&self.all[self.current.get()])
+        self.at(self.current.get())
+    }
+
+    pub fn at(&self, index: usize) -> Client {
+        self.limited(&self.all[index])
+    }
+
+    /// Verifies a node's answers, however old its state is: a payment is also sent on a stalled chain.
+    pub fn checker<'b>(&self, node: &'b Client) -> Result<ProofChecker<'b>> {
+        let genesis = self.trust.genesis(self.chain, node)?.clone();
+        Ok(ProofChecker::new(Some(genesis), node).any_age())
+    }
+
+    /// Repeats a read of the node in use with the other nodes, as long as it finds none reachable.
+    pub fn ask<T>(&self, read: impl Fn() -> Result<T>) -> Result<T> {
+        let mut result = read();
+        for _ in 1..self.all.len() {
+            match &result {
+                Err(e) if e.kind == ErrorKind::Unreachable && self.replace() => result = read(),
+                _ => break,
+            }
+        }
+        result
     }
 
     /// A node that hangs must leave time for the others, so it gets a third of what is left.
@@ -118,19 +140,9 @@ impl SenderNodes<'_> {
             .help("check the nodes with `tintype status`; a new chain needs a new sender")
     }
 
-    /// Lets every client read what this transaction wrote, if it is in a block.
-    pub fn remember(&self, answer: &TransactionAnswer) {
-        let Some(height) = answer.height else {
-            return;
-        };
-        let node = self.node().within(BLOCK_TIME_TIMEOUT);
-        let time = SeenBlock::fetch(&node, self.chain, height).map(|block| block.time);
-        let block = SeenBlock {
-            chain: self.chain,
-            height,
-            hash: answer.block_hash.unwrap_or_default(),
-            time: time.unwrap_or_else(|_| now()),
-        };
+    /// Lets every client read what a transaction in this verified block wrote.
+    pub fn remember(&self, header: &Header) {
+        let block = SeenBlock::from(header);
         self.all.iter().for_each(|node| node.remember(block));
     }
 }

@@ -1,16 +1,21 @@
 //! Sends a transaction that has a reference.
 //!
 //! The chain alone keeps it from being applied twice. The lookup before sending only saves the fee.
-//! The lookup after a failure finds the transaction that has won a race. Like every result of a
-//! sender, both are the word of a node.
+//! The lookup after a failure finds the transaction that has won a race. Both are verified.
 
 use super::{nodes::SenderNodes, outcome::Verdict};
 use crate::{
-    Error, ErrorKind, Explained, ProofChecker, Result, get_reference, light_block,
-    references::is_absence,
+    Error, ErrorKind, Explained, Result, get_reference, light_block, references::is_absence,
 };
 use api_types::{Reference, TransactionAnswer, TransactionStatusKind};
-use ledger::{hash::Address, meaning::Reason, reference, transaction::Operation};
+use ledger::{
+    block::{CertifiedHeader, Header},
+    hash::Address,
+    meaning::Reason,
+    reference,
+    transaction::Operation,
+    units::Height,
+};
 use serde_json::json;
 
 const SEND_AGAIN: &str = "send it again with the same reference: the chain applies it only once";
@@ -107,9 +112,7 @@ pub(super) fn first_result(
             .with_details(&json!({"status": "failed", "first": {"id": id, "height": height}})));
     }
     // The block may be pruned.
-    let header = light_block(&nodes.node(), &height.to_string())
-        .ok()
-        .map(|block| block.header);
+    let header = verified_header(nodes, height).ok();
     let answer = TransactionAnswer {
         id: Some(id),
         status: TransactionStatusKind::Committed,
@@ -124,33 +127,41 @@ pub(super) fn first_result(
         elapsed_ms: None,
         content: None,
     };
-    if header.is_some_and(|header| header.chain == nodes.chain) {
-        nodes.remember(&answer);
+    if let Some(header) = header.filter(|header| header.chain == nodes.chain) {
+        nodes.remember(&header);
     }
     Ok(Some(Explained {
-        answer,
-        failed_operation: None,
-        receipt: None,
-        movements: None,
-        last_valid: None,
         repeated: Some(true),
+        verified: Some(nodes.trust.is_given()),
+        ..answer.into()
     }))
 }
 
+fn verified_header(nodes: &SenderNodes<'_>, height: Height) -> Result<Header> {
+    let node = nodes.node();
+    let (checker, block) = (
+        nodes.checker(&node)?,
+        light_block(&node, &height.to_string())?,
+    );
+    if block.header.height != height {
+        return Err(checker.invalid_answer("it is another block than requested"));
+    }
+    checker.verify_certified(CertifiedHeader {
+        header: block.header.clone(),
+        certificate: block.certificate,
+    })?;
+    Ok(block.header)
+}
+
 fn look_up(nodes: &SenderNodes<'_>, account: &Address, text: &str) -> Result<Option<Reference>> {
-    let ask = || match get_reference(&ProofChecker::for_hints(&nodes.node()), account, text, None) {
-        Err(error) if is_absence(&error) => Ok(None),
-        Ok((found, _))
-            if found
-                .record
-                .state_proof
-                .header
-                .as_ref()
-                .is_some_and(|header| header.chain != nodes.chain) =>
-        {
-            Err(nodes.replaced_node())
+    let ask = || {
+        let node = nodes.node();
+        let checker = nodes.checker(&node);
+        match checker.and_then(|checker| get_reference(&checker, account, text, None)) {
+            Ok((found, _)) => Ok(Some(found)),
+            Err(error) if is_absence(&error) => Ok(None),
+            Err(error) => Err(nodes.unless_replaced(error)),
         }
-        found => found.map(|(found, _)| Some(found)),
     };
     let mut found = ask();
     for _ in 1..nodes.all.len() {

@@ -13,45 +13,39 @@ pub(super) type Verdict = Explained<TransactionAnswer>;
 pub(super) fn is_verdict_on(answer: &TransactionAnswer, id: &TxId) -> bool {
     let lacks_block = answer.status == TransactionStatusKind::Committed && answer.height.is_none();
     // A node names no id for bytes that it cannot decode.
-    let is_undecoded = answer.id.is_none() && answer.is_rejected() && !lost_nonce_race(answer);
+    let is_undecoded =
+        answer.id.is_none() && answer.is_rejected() && !is_about_nonce(code_of(answer));
     (answer.id == Some(*id) && !lacks_block) || is_undecoded
 }
 
-/// Whether a block may contain the transaction although this node does not accept it: another node
-/// may have it. Only its last valid height, or another transaction with its nonce in a block,
-/// exclude this. A used nonce alone does not, because the transaction itself may have used it.
-pub(super) fn may_be_committed_elsewhere(answer: &TransactionAnswer) -> bool {
-    let is_replaced = answer.replaced_by.is_some() && answer.replaced_by != answer.id;
-    match answer.code.as_deref() {
-        _ if answer.status == TransactionStatusKind::Unknown => true,
-        _ if !answer.is_rejected() => false,
-        Some("expired") => false,
-        Some("stale_nonce") => !is_replaced,
-        _ => true,
-    }
+/// Whether a refusal with this code says that the transaction is dead. Its sender would then sign a
+/// new one, so the claim needs proof.
+pub(super) fn claims_death(code: &str) -> bool {
+    matches!(code, "stale_nonce" | "expired")
 }
 
-/// Whether the transaction was rejected because another one used its nonce.
-pub(super) fn lost_nonce_race(answer: &TransactionAnswer) -> bool {
-    let code = answer.code.as_deref().unwrap_or_default();
-    answer.is_rejected() && matches!(code, "stale_nonce" | "nonce_taken" | "future_nonce")
+/// Whether a refusal with this code says that the nonce is not the account's next one.
+pub(super) fn is_about_nonce(code: &str) -> bool {
+    matches!(code, "stale_nonce" | "nonce_taken" | "future_nonce")
+}
+
+pub(super) fn code_of(answer: &TransactionAnswer) -> &str {
+    answer.code.as_deref().unwrap_or_default()
 }
 
 /// Whether the same bytes may be accepted in a moment, or by another node.
 pub(super) fn may_pass(answer: &TransactionAnswer) -> bool {
-    let code = answer.code.as_deref().unwrap_or_default();
     matches!(
-        code,
+        code_of(answer),
         "evicted" | "nonce_taken" | "future_nonce" | "pool_full" | "sender_full" | "not_ready"
     )
 }
 
 /// Whether the node may have rejected the transaction only because it lacks the newest blocks.
 pub(super) fn may_be_outdated(answer: &TransactionAnswer) -> bool {
-    let code = answer.code.as_deref().unwrap_or_default();
     answer.is_rejected()
         && matches!(
-            code,
+            code_of(answer),
             "unknown_account" | "insufficient_for_fee" | "wrong_key" | "future_nonce"
         )
 }

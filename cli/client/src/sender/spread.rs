@@ -6,7 +6,7 @@
 
 use super::{
     nodes::SenderNodes,
-    outcome::{Verdict, is_verdict_on, may_be_committed_elsewhere},
+    outcome::{Verdict, claims_death, code_of, is_verdict_on},
 };
 use crate::{Client, paths};
 use api_types::{Account, TransactionAnswer, TransactionStatusKind};
@@ -49,11 +49,9 @@ impl<'a> Spread<'a> {
             let path = paths::transaction(&id) + "?wait=0";
             let answer = match node.get_within::<Verdict>(&path, ANSWER_TIMEOUT) {
                 Ok(known) if is_decided(&known) => known,
-                Err(error) if error.code == "not_found" => {
-                    let knows_gaps = error.details.contains_key("first_height_searched");
-                    self.offer(&node)
-                        .filter(|answer| is_useful(answer, knows_gaps))?
-                }
+                Err(error) if error.code == "not_found" => self.offer(&node).filter(|answer| {
+                    answer.status == TransactionStatusKind::Pending || is_decided(answer)
+                })?,
                 _ => return None,
             };
             is_verdict_on(&answer, &id).then_some((index, answer))
@@ -87,16 +85,7 @@ impl<'a> Spread<'a> {
     }
 }
 
-/// A node that `knows_gaps` in its history says `stale_nonce` only if another transaction has used
-/// the nonce. That happens when the nonce came from a node that is cut off.
-fn is_useful(answer: &TransactionAnswer, knows_gaps: bool) -> bool {
-    let is_stale = answer.is_rejected() && answer.code.as_deref() == Some("stale_nonce");
-    answer.status == TransactionStatusKind::Pending
-        || is_decided(answer)
-        || is_stale && knows_gaps && answer.replaced_by.is_none()
-}
-
-/// Whether a block contains the transaction, or none ever will.
+/// Whether the node claims that a block contains the transaction, or that none ever will.
 fn is_decided(answer: &TransactionAnswer) -> bool {
-    answer.height.is_some() || answer.is_rejected() && !may_be_committed_elsewhere(answer)
+    answer.height.is_some() || answer.is_rejected() && claims_death(code_of(answer))
 }

@@ -1,6 +1,8 @@
-//! Checks which refused transactions are signed again, and what an error contains.
+//! Checks what an error contains.
 
-use super::{outcome::may_be_committed_elsewhere, *};
+use super::{outcome::Verdict, *};
+use api_types::TransactionStatusKind;
+use ledger::units::Height;
 
 fn answer(
     status: TransactionStatusKind,
@@ -24,41 +26,6 @@ fn answer(
 }
 
 #[test]
-fn only_rejected_transactions_are_signed_again() {
-    use TransactionStatusKind::{Committed, Failed, Pending, Unknown};
-    assert!(lost_nonce_race(&answer(Failed, Some("stale_nonce"), None)));
-    assert!(lost_nonce_race(&answer(Failed, Some("nonce_taken"), None)));
-    assert!(
-        !lost_nonce_race(&answer(Failed, Some("stale_nonce"), Some(3))),
-        "it is in a block"
-    );
-    assert!(!lost_nonce_race(&answer(Pending, None, None)));
-    assert!(!lost_nonce_race(&answer(Committed, None, Some(3))));
-    assert!(!lost_nonce_race(&answer(Failed, Some("expired"), None)));
-    assert!(!lost_nonce_race(&answer(Unknown, Some("not_found"), None)));
-}
-
-#[test]
-fn a_refusal_is_final_only_if_no_other_node_can_have_the_transaction() {
-    use TransactionStatusKind::{Committed, Failed, Pending};
-    let is_open =
-        |status, code, height| may_be_committed_elsewhere(&answer(status, Some(code), height));
-    for code in ["nonce_taken", "evicted", "unknown_account", "a new code"] {
-        assert!(is_open(Failed, code, None), "{code}");
-    }
-    assert!(!is_open(Failed, "expired", None));
-    let mut stale = answer(Failed, Some("stale_nonce"), None);
-    assert!(
-        may_be_committed_elsewhere(&stale),
-        "it may have used the nonce itself"
-    );
-    stale.replaced_by = Some(TxId([1; 32]));
-    assert!(!may_be_committed_elsewhere(&stale));
-    assert!(!is_open(Failed, "insufficient_balance", Some(3)));
-    assert!(!is_open(Pending, "", None) && !is_open(Committed, "", Some(3)));
-}
-
-#[test]
 fn a_failure_has_the_reason_and_the_transaction() {
     let answer = TransactionAnswer {
         help: Some("send less".into()),
@@ -69,12 +36,8 @@ fn a_failure_has_the_reason_and_the_transaction() {
         )
     };
     let verdict = Verdict {
-        repeated: None,
-        answer,
         failed_operation: Some(1),
-        receipt: None,
-        movements: None,
-        last_valid: None,
+        ..answer.into()
     };
     let error = check_outcome(verdict, None).unwrap_err();
     assert_eq!(error.details["failed_operation"], 1);

@@ -2,9 +2,13 @@
 
 use super::*;
 use crate::{ErrorKind, Options, Result, Sender};
-use api_types::TransactionAnswer;
+use api_types::{InclusionProof, TransactionAnswer};
 use ledger::{
+    block::{TransactionTree, transactions_root},
+    genesis::Genesis,
     keys::SecretKey,
+    state::{Code, Outcome},
+    test_chain,
     transaction::{Operation, SignedTransaction},
     units::Height,
 };
@@ -44,24 +48,56 @@ fn bad_gateway(_: &str) -> Response {
     page(502, "<h1>Bad Gateway</h1>")
 }
 
-/// A node that answers posts and lookups with `replies` in turn, and repeats the last one.
+fn genesis() -> Genesis {
+    test_chain::genesis("c", &[key()], Vec::new())
+}
+
+/// The answer with a proof about the only transaction of block 9.
+fn proven(id: &str, code: Code) -> Value {
+    let leaves = [(id.parse().unwrap(), &Outcome::from(code))];
+    let mut header = test_chain::header(genesis().chain_id(), 9, &[key()]);
+    header.transactions_root = transactions_root(leaves);
+    let path = TransactionTree::new(leaves).path(0).unwrap();
+    let failure = (code != Code::Applied).then(|| crate::code_text(code));
+    json!({
+        "id": id, "status": if failure.is_some() { "failed" } else { "committed" }, "code": failure,
+        "message": "so it is", "height": 9, "index": 0, "block_hash": header.hash(),
+        "state_root": header.state_root, "inclusion": InclusionProof::new(&path, code),
+        "certificate": test_chain::certify(&header, &[key()]), "header": header,
+    })
+}
+
+/// A node that answers posts and waits with `replies` in turn, and repeats the last one. It proves
+/// the transaction once it has called it committed.
 fn scripted(replies: &[Reply]) -> (Client, Posted) {
     let (posted, replies) = (Posted::default(), replies.to_vec());
-    let (noted, mut turn) = (Arc::clone(&posted), 0);
+    let (noted, mut turn, mut is_committed) = (Arc::clone(&posted), 0, false);
     let client = node(move |target, body| {
         let mut posted = noted.lock().unwrap();
         match target.split('/').nth(2).unwrap() {
-            "status" => return ok(&status(9, 9, 90)),
+            "status" => {
+                let mut status = status(9, 9, 90);
+                status["chain_id"] = json!(genesis().chain_id());
+                return ok(&status);
+            }
+            "genesis" => return ok(&json!(genesis())),
             "accounts" => return ok(&account(9, posted.len() as u64)),
-            "light" => return light(9, 90),
             _ => {}
         }
         if let Ok([encoded]) = serde_json::from_str::<[String; 1]>(body) {
             let signed = SignedTransaction::decode(&hex::decode(encoded).unwrap()).unwrap();
             posted.push(signed.claim().id().to_string());
         }
+        let id = posted.last().cloned().unwrap_or_else(|| hash(4));
+        if target.contains("wait=0") && is_committed {
+            return ok(&proven(&id, Code::Applied));
+        } else if target.contains("wait=0") {
+            return page(404, &error("not_found").to_string());
+        }
         turn += 1;
-        replies[turn.min(replies.len()) - 1](posted.last().map_or(&hash(4), |id| id))
+        let response = replies[turn.min(replies.len()) - 1](&id);
+        is_committed = response == committed(&id);
+        response
     });
     (client, posted)
 }
@@ -128,7 +164,7 @@ fn an_unclear_answer_while_waiting_leads_to_the_same_bytes_again() {
 }
 
 #[test]
-fn after_an_unclear_answer_only_a_replacement_allows_signing_again() {
+fn no_word_of_a_node_allows_signing_again() {
     let (client, posted) = scripted(&[
         bad_gateway,
         |id| refused(id, "stale_nonce"),
@@ -145,9 +181,12 @@ fn after_an_unclear_answer_only_a_replacement_allows_signing_again() {
         verdict["replaced_by"] = hash(7).into();
         ok(&json!([verdict]))
     };
-    let (client, posted) = scripted(&[bad_gateway, replaced, committed]);
-    send(&Sender::new(&client).unwrap(), Some(LONG)).unwrap();
-    assert_eq!(distinct(&posted), 2);
+    let as_error: Reply = |_| page(409, &error("stale_nonce").to_string());
+    for reply in [replaced, as_error, |id| refused(id, "expired")] {
+        let (client, posted) = scripted(&[reply, committed]);
+        send(&Sender::new(&client).unwrap(), Some(LONG)).unwrap();
+        assert_eq!(distinct(&posted), 1);
+    }
 }
 
 #[test]
@@ -249,8 +288,8 @@ fn a_node_that_hangs_does_not_outlast_the_timeout() {
 #[test]
 fn the_failed_operation_reaches_errors_and_dry_runs() {
     let (client, _) = scripted(&[pending, |id| {
-        let mut verdict = verdict(id, "failed", Some("no_such_space"));
-        (verdict["height"], verdict["failed_operation"]) = (9.into(), 1.into());
+        let mut verdict = proven(id, Code::SpaceNotFound);
+        verdict["failed_operation"] = 1.into();
         ok(&verdict)
     }]);
     let error = send(&Sender::new(&client).unwrap(), Some(LONG)).unwrap_err();
@@ -269,4 +308,23 @@ fn the_failed_operation_reaches_errors_and_dry_runs() {
     let sender = Sender::new(&client).unwrap();
     let answer = sender.dry_run_explained(&key(), &[Operation::TakeSnapshot], options(None));
     assert_eq!(json!(answer.unwrap())["failed_operation"], 2);
+}
+
+#[test]
+fn an_address_that_the_chain_does_not_know_needs_its_checksum_or_a_confirmation() {
+    let client = node(|target, _| match target.split('/').nth(2).unwrap() {
+        "status" => ok(&status(9, 9, 90)),
+        _ if target.contains(&key().address().to_string()) => ok(&account(9, 0)),
+        _ => page(404, &error("not_found").to_string()),
+    });
+    let sender = Sender::new(&client).unwrap();
+    let sign = |sender: &Sender, text: &str| {
+        let (to, amount) = (sender.recipient(text)?, ledger::units::Amount(1));
+        sender.sign(&key(), &[Operation::Transfer { to, amount }], options(None))
+    };
+    let shop = ledger::hash::Address([2; 32]);
+    assert_eq!(sign(&sender, &hash(2)).unwrap_err().code, "new_address");
+    sign(&sender.new_address(), &hash(2)).unwrap();
+    assert_eq!(sign(&sender, &hash(2)).unwrap_err().code, "new_address");
+    sign(&sender, &shop.to_bech32()).unwrap();
 }

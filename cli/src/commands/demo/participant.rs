@@ -34,7 +34,9 @@ impl Participant {
     /// `version_mismatch` if somebody else has changed a record since it was read.
     pub fn send(&self, node: &Client, operations: &[Operation]) -> Result<Height> {
         let options = Options::waiting(Some(COMMIT_TIMEOUT));
-        let sent = Sender::new(node)?.send(&self.key, operations, options)?;
+        let sent = Sender::new(node)?
+            .new_address()
+            .send(&self.key, operations, options)?;
         Ok(sent.height.unwrap_or_default())
     }
 }

@@ -3,6 +3,7 @@
 use super::{Query, block::LACKS_CONTENT};
 use crate::{
     failure::{Exit, Failure, Result},
+    nodes::sender::notes_dir,
     nodes::{proofs::verification_text, saved_transaction::ProvenTransaction},
     output::table::fields,
     text::{
@@ -21,6 +22,9 @@ use serde_json::{Value, json};
 pub(super) fn show_transaction(query: &Query<'_>, id: &str) -> Result {
     let (context, checker, client) = (query.context, query.checker, query.client);
     let found = get_transaction(checker, client, id)?;
+    if let (true, Some(id), Some(dir)) = (found.verified, found.answer.id, notes_dir(context)) {
+        client::forget_note(&dir, &id);
+    }
     if query.args.proof {
         let document = query.with_trust_path(saved_proof(&found)?)?;
         context.out.document(&document);

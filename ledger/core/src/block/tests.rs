@@ -257,7 +257,7 @@ fn a_block_is_decoded_and_named_by_its_header() {
 
 #[test]
 fn the_root_of_no_transactions_is_the_hash_of_zeros() {
-    let zeros = Hasher::new(Domain::TransactionInner).chain([0; 8 + 32]);
+    let zeros = crate::hash::Hasher::new(Domain::TransactionInner).chain([0; 8 + 32]);
     assert_eq!(transactions_root([]), zeros.finish().into());
 }
 
@@ -273,7 +273,14 @@ fn hashing_by_levels_gives_the_tree_of_rfc_6962() {
         hash(Domain::TransactionInner, children.as_flattened())
     }
     for count in 1..=140 {
-        let leaves = Vec::from_iter((0..count).map(|number| Hash([number; 32])));
-        assert_eq!(defined(&leaves), merkle_root(leaves), "{count}");
+        let ids = (0..count).map(|number| TxId([number; 32]));
+        let leaf = |id: TxId| hash(Domain::TransactionLeaf, &[&id.0[..], &[0, 0]].concat());
+        let top = defined(&Vec::from_iter(ids.clone().map(leaf)));
+        let counted = [&u64::from(count).to_be_bytes()[..], &top.0].concat();
+        assert_eq!(
+            transactions_root(ids.map(|id| (id, &Outcome::APPLIED))),
+            hash(Domain::TransactionInner, &counted).into(),
+            "{count}"
+        );
     }
 }

@@ -1,0 +1,179 @@
+//! Turns what nodes claim about a sent transaction into proof.
+//!
+//! | conclusion | proof |
+//! |---|---|
+//! | it is in a block, with this outcome | its path, or the block's list, under a certified header |
+//! | another transaction has used its nonce | the bytes of that transaction, and their path |
+//! | it has expired | the account's unused nonce, in a state from its last valid height on |
+//!
+//! Headers are verified from the genesis of the chain that the transaction is signed for.
+
+use super::{nodes::SenderNodes, outcome::Verdict};
+use crate::{
+    AnswerWithProof, Client, Error, ProofChecker, Result, inclusion::is_at, paths, proven_receipt,
+    references::is_absence,
+};
+use api_types::{Account, Block, TransactionAnswer, TransactionProof, TransactionStatusKind};
+use ledger::{
+    block::Header,
+    hash::TxId,
+    transaction::{SignedTransaction, Transaction},
+    units::{Height, Nonce},
+};
+use std::time::Duration;
+
+/// What is proven about a transaction.
+pub(super) enum Fate {
+    InBlock(Verdict),
+    /// No block contains it, and none ever will. The verdict says why.
+    Dead(Verdict),
+}
+
+pub(super) struct Evidence<'a> {
+    pub nodes: &'a SenderNodes<'a>,
+    pub signed: &'a SignedTransaction,
+    pub id: TxId,
+}
+
+impl<'a> Evidence<'a> {
+    pub fn new(nodes: &'a SenderNodes<'a>, signed: &'a SignedTransaction) -> Self {
+        let id = signed.id();
+        Self { nodes, signed, id }
+    }
+
+    /// Asks for the transaction with its proof, and lets the node wait for the block.
+    pub fn look_up(&self, node: &Client, seconds: u64, slack: Duration) -> Result<AnswerWithProof> {
+        let path = format!("{}?wait={seconds}", paths::transaction(&self.id));
+        let limit = Duration::from_secs(seconds) + slack;
+        match node.get_within(&format!("{path}&proof=true"), limit) {
+            // The node has no paths, so its block's list will have to do.
+            Err(error) if error.code == "bad_request" => node.get_within(&path, limit),
+            answer => answer,
+        }
+    }
+
+    /// Verifies a node's claim that the transaction is in a block.
+    pub fn in_block(&self, node: &Client, mut claim: AnswerWithProof) -> Result<Verdict> {
+        if claim.proof.is_none() {
+            // The answer to a `POST` has no proof, and says less about a failure than a lookup.
+            claim = self.look_up(node, 0, super::delivery::WAIT_SLACK)?;
+        }
+        let AnswerWithProof { proof, mut answer } = claim;
+        let checker = self.nodes.checker(node)?;
+        let header = match proof {
+            Some(proof) => {
+                checker.verify_transaction(self.id, &answer, &proof)?;
+                let receipt = proven_receipt(self.id, &proof.inclusion, &proof.header);
+                answer.receipt = receipt.filter(|receipt| receipt.error.is_some());
+                proof.header
+            }
+            None => self.in_list(&checker, node, &answer)?,
+        };
+        if header.chain != self.signed.transaction.chain {
+            return Err(checker.invalid_answer("its block is of another chain"));
+        }
+        self.nodes.remember(&header);
+        (answer.verified, answer.last_valid) = (Some(self.nodes.trust.is_given()), None);
+        Ok(answer)
+    }
+
+    /// Verifies the answer with the list of its block's transactions, and returns the header.
+    fn in_list(
+        &self,
+        checker: &ProofChecker<'_>,
+        node: &Client,
+        answer: &TransactionAnswer,
+    ) -> Result<Header> {
+        let mismatch = || checker.invalid_answer("it does not match its block");
+        let (height, index) = answer.height.zip(answer.index).ok_or_else(mismatch)?;
+        let block: Block = node.get(&paths::block(&height))?;
+        checker.verify_block(&block, &height.to_string())?;
+        let outcome = block.outcomes.iter().flatten().nth(index as usize);
+        let outcome = *outcome.ok_or_else(mismatch)?;
+        if block.transactions.get(index as usize) != Some(&self.id)
+            || !is_at(answer, self.id, &block.header, index, outcome)
+        {
+            return Err(mismatch());
+        }
+        Ok(block.header)
+    }
+
+    /// What this node can prove. `None` if it is nothing, whatever the reason.
+    pub fn fate(&self, node: &Client) -> Option<Fate> {
+        if let Ok(claim) = self.look_up(node, 0, super::delivery::WAIT_SLACK)
+            && claim.answer.height.is_some()
+            && let Ok(verdict) = self.in_block(node, claim)
+        {
+            return Some(Fate::InBlock(verdict));
+        }
+        if !self.signed.transaction.uses_nonce() {
+            return None;
+        }
+        let Transaction {
+            nonce, last_valid, ..
+        } = self.signed.transaction;
+        if let Some(other) = self.replacement(node) {
+            let message = format!("nonce {nonce} of this account was used by transaction {other}");
+            let mut verdict = self.rejection("stale_nonce", message);
+            verdict.answer.replaced_by = Some(other);
+            return Some(Fate::Dead(verdict));
+        }
+        let height = self.nonce_unused_at(node).filter(|at| *at >= last_valid)?;
+        let message = format!(
+            "the transaction was valid up to height {last_valid}, the next block is {}",
+            height.next()
+        );
+        Some(Fate::Dead(self.rejection("expired", message)))
+    }
+
+    /// The other transaction that has provably used the nonce.
+    fn replacement(&self, node: &Client) -> Option<TxId> {
+        let own = &self.signed.transaction;
+        let path = paths::nonce(&own.account(), &own.nonce) + "?proof=true";
+        let AnswerWithProof { proof, answer } = node.get(&path).ok()?;
+        let proof: TransactionProof = proof?;
+        let signed = answer.content.as_ref()?.signed()?;
+        let (id, other) = (signed.id(), &signed.transaction);
+        let is_rival = id != self.id
+            && other.uses_nonce()
+            && (other.chain, other.account(), other.nonce) == (own.chain, own.account(), own.nonce)
+            && proof.header.chain == own.chain;
+        let checker = self.nodes.checker(node).ok()?;
+        (is_rival && checker.verify_transaction(id, &answer, &proof).ok()?).then_some(id)
+    }
+
+    /// The height of this node's state, if the account has provably not used the nonce there.
+    pub fn nonce_unused_at(&self, node: &Client) -> Option<Height> {
+        let own = &self.signed.transaction;
+        let path = paths::account(&own.account()) + "?proof=true";
+        let checker = self.nodes.checker(node).ok()?;
+        let (next, height) = match checker.get_verified::<Account>(&path, &own.account()) {
+            Ok((found, _)) => (found.account.nonce, found.state_proof.height),
+            Err(error) if is_absence(&error) => (Nonce(0), height_of(&error)?),
+            Err(_) => return None,
+        };
+        (next <= own.nonce).then_some(height)
+    }
+
+    fn rejection(&self, code: &str, message: String) -> Verdict {
+        let help = "this transaction is in no block, and never will be; sign a new one";
+        Verdict::from(TransactionAnswer {
+            id: Some(self.id),
+            status: TransactionStatusKind::Failed,
+            code: Some(code.into()),
+            message,
+            help: Some(help.into()),
+            replaced_by: None,
+            height: None,
+            block_hash: None,
+            state_root: None,
+            index: None,
+            elapsed_ms: None,
+            content: None,
+        })
+    }
+}
+
+fn height_of(absence: &Error) -> Option<Height> {
+    absence.details.get("height")?.as_u64().map(Height)
+}
