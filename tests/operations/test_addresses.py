@@ -106,7 +106,7 @@ class Addresses(unittest.TestCase):
         paris.init("--listen 0.0.0.0:26000 --listen [::]:26000")
         begin([paris], "--private")
         paris.await_blocks()
-        paris(f"tx member add {rome('init --name rome')['public_key']}")
+        paris(f"tx member add {rome('init --name rome')['public_key_text']}")
         rome(f"join {paris('invite')['invitation']}")
         rome.start()
         rome.await_blocks()

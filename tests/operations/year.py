@@ -61,7 +61,7 @@ class Year(Consortium):
             hand_over(member, f"{member.name}.json", paris, f"{member.name}.json")
         treasury = printed("address", paris.do(make.command("tintype keys add")))
         clients = (self.office.ask(f"tintype keys add {client} --dir clients") for client in CLIENTS)
-        options = [f"--account {client['name']}={client['address']}=1000000000" for client in clients]
+        options = [f"--account {client['name']}={tintype.format_address(client['address'])}=1000000000" for client in clients]
         options += [f"--snapshot-interval {SNAPSHOT_INTERVAL}"]
         options += [] if self.old_program or self.is_private else [f"--protocol {OLD_PROTOCOL}"]
         line = make.command("tintype genesis", {"ADDRESS": treasury})
@@ -201,14 +201,14 @@ class Year(Consortium):
         """Deploy an escrow, pay into it, and pay a list"""
         office = self.office
         buyer, self.seller = (office.ask(f"tintype keys add {one}")["address"] for one in ("buyer", "seller"))
-        paid = self.members[0].ask(f"tintype tx transfer treasury {buyer} 10000 --yes")
+        paid = self.members[0].ask(f"tintype tx transfer treasury {tintype.format_address(buyer)} 10000")
         office.do(f"tintype query account {buyer} --min-height {paid['height']}")
         shutil.copy(self.escrow, office.host.folder)
         office.do(f"tintype program deploy escrow escrow.wasm {self.as_buyer}")
         terms = json.dumps({"seller": self.seller, "deadline": 1_000_000})
         for price in PRICES:
             office.do(f"tintype program call escrow open '{terms}' --amount {price} {self.as_buyer}")
-        rows = "".join(f"{to},{amount}\n" for to, amount in PAYOUTS.items())
+        rows = "".join(f"{tintype.format_address(to)},{amount}\n" for to, amount in PAYOUTS.items())
         (office.host.folder / "payouts.csv").write_text(f"to,amount\n{rows}")
         assert office.ask(f"{PAY} {self.as_buyer}")["done"] == len(PAYOUTS)
 

@@ -31,7 +31,7 @@ class Accounts(Scene):
         program, device, _ = with_device(self.program, "till")
         program("testnet fund till 1000")
         (program.folder / "list.csv").write_text("to,amount\n" + f"{PAYEE},1\n" * 200)
-        pay, offline = "tx pay list.csv --label a --from till --yes", "--sign-only --last-valid 9"
+        pay, offline = "tx pay list.csv --label a --from till --new-address", "--sign-only --last-valid 9 --raw"
         transfers = [f"tx transfer till bob 1 {more}" for more in ("", "--sign-only", f"{offline} --nonce 0")]
         with device.refusing():
             for line in (*transfers, pay, f"tx upgrade 11 --from till {offline} --nonce 0"):
@@ -84,7 +84,7 @@ class Validators(Scene):
         net.start(plain, node)
         program.reach(node, 3)
         line = f"signer --dir {node}-signer --listen {address} --allow {net.keys[node].public_key}"
-        self.add = f"tx validator add {self.key['public_key']} --yes --dir {plain}"
+        self.add = f"tx validator add {self.key['public_key_text']} --dir {plain}"
         return net, lambda: program.spawn(line, f"{node}-signer/node.log")
 
     @contextmanager

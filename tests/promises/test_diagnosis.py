@@ -88,7 +88,7 @@ class Folders(Remedies):
         ahead = replace(program, env=dict(program.env))
         set_clock(ahead, int(time.time()) + 3600)
         ahead("testnet --detach")
-        ahead(f"tx transfer alice {PAYEE} 1 --yes")
+        ahead(f"tx transfer alice {PAYEE} 1 --new-address")
         program("testnet down")
         program("testnet --detach")
         self.assertRegex(program("query account bob", 4)["error"]["message"], r"until about \d{4}-")
@@ -139,7 +139,7 @@ class Networks(Remedies):
         # The second key is not in the genesis, and not where the manual creates it.
         for name in ("next", "third"):
             new = program(f"keys add {name} --dir bern")["public_key"]
-            program(f"tx validator replace bern {new} --yes --dir paris")
+            program(f"tx validator replace bern {new} --new-address --dir paris")
             eventually("bern is refused", lambda: "is private" in str(program.status("bern")["problems"]))
             for command in ("status", "doctor"):
                 answer, done = program(f"{command} --dir bern", 1), program.execute(f"{command} --dir bern")
@@ -190,7 +190,7 @@ class Networks(Remedies):
     def test_a_member_of_a_restored_private_chain_joins_again(self):
         program, net = self.program, self.network({"f": 1, "reader": 0})
         net.commit("f", *net.payments("alice", 1))
-        program(f"tx member add {net.keys['reader'].public_key} --yes --dir f")
+        program(f"tx member add {net.keys['reader'].public_key_bech32} --dir f")
         program.reach("reader", program("tx network private --dir f")["height"])
         net.stop("f")
         program(f"restore f --dir f-next --key f/key --validator f={net.keys['f'].public_key} --label next")

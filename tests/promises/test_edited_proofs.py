@@ -15,7 +15,7 @@ LARGE = 2**53 + 1
 class Edited(Scene):
     @classmethod
     def prepare(cls):
-        address = cls.program("keys add rich --dir owner")["address"]
+        address = cls.program("keys add rich --dir owner")["address_text"]
         cls.program.write("accounts.json", [{"name": "rich", "address": address, "balance": 2 * LARGE}])
         cls.program.start_testnet("--validators 1 --accounts-file accounts.json")
         paid = cls.program(f"tx transfer rich bob {LARGE} --reference large --key owner/keys/rich")

@@ -47,7 +47,7 @@ class Forms(unittest.TestCase):
                 with self.subTest(kind, **vector):
                     file.unlink(missing_ok=True)
                     typed = arguments.format(key=key, address=address, text=shlex.quote(vector["text"]))
-                    code, answer = self.program.run(f"genesis {typed}")
+                    code, answer = self.program.run(f"genesis {typed} --new-address")
                     self.assertNotEqual(code, 101, answer)
                     found = "invalid" if code else str(self.program.read(file.name)[part][0][field])
                     self.assertEqual(found, vector["result"], answer)

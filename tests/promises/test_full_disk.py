@@ -145,10 +145,10 @@ class FullDisk(unittest.TestCase):
         shutil.copy(program.folder / "state.tintype", program.folder / "small/old.tintype")
         for line in ("keys add old", "token add old --scope read", f"remote add old {url} --token-file token"):
             program(f"{line} --dir small/node")
-        program(f"tx key replace {program('keys add heir --dir small/node')['public_key']} --from carol --yes")
+        program(f"tx key replace {program('keys add heir --dir small/node')['public_key_text']} --from carol")
         program(f"remote add other http://127.0.0.1:{port + 21} --token-file token --dir small/node")
         program("keys add linked --dir small/node")
-        program(f"keys account linked {program('keys show bob')['address']} --dir small/node")
+        program(f"keys account linked {program('keys show bob')['address_text']} --dir small/node")
         for name in "ab":
             program(f"init --dir small/{name}")
         program.start_testnet("--validators 1 --dir stopped/net")
@@ -237,8 +237,8 @@ class FullDisk(unittest.TestCase):
         program, options = self.program, f"{NODE} --node old --yes"
         for point in count():
             self.reset()
-            account = program(f"keys add owner {NODE}")["address"]
-            program(f"testnet fund {account} 1000 --yes")
+            account = program(f"keys add owner {NODE}")["address_text"]
+            program(f"testnet fund {account} 1000")
             program(f"keys add next {NODE}")
             before, line = files_in(self.disk), f"tx key replace next --from owner {options}"
             done, calls = self.attempt(line, point)

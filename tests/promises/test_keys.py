@@ -65,7 +65,7 @@ class Signers(Scene):
         keys = {node: program(f"init --dir {node} {line}")["public_key"] for node, line in options.items()}
         payer = program("keys add payer --dir plain")["address"]
         members = f"--private --member {keys['main']} --member {keys['spare']}"
-        program(f"genesis plain vault {members} --account payer={payer}=1000 --snapshot-interval 10 --yes")
+        program(f"genesis plain vault {members} --account payer={payer}=1000 --snapshot-interval 10 --new-address")
         self.address = f"127.0.0.1:{program.reserve_ports()}"
         self.signer = f"signer --dir vault --listen {self.address} --allow {keys['main']},{keys['spare']}"
         for node in ("plain", "main", "spare"):
@@ -132,7 +132,7 @@ class NewSigners(Scene):
         options = addresses(program, ["plain", "main", "vault"])
         keys = {node: program(f"init --dir {node} {line}")["public_key"] for node, line in options.items()}
         payer = program("keys add payer --dir plain")["address"]
-        program(f"genesis plain --account payer={payer}=1000 --yes")
+        program(f"genesis plain --account payer={payer}=1000 --new-address")
         address = f"127.0.0.1:{program.reserve_ports()}"
         for node in ("main", "vault"):
             program.write(f"{node}/genesis.json", program.read("genesis.json"))
@@ -145,7 +145,7 @@ class NewSigners(Scene):
         eventually("the signer answers", lambda: program.status("main")["signer"]["state"] == "active")
         eventually("main is ready", lambda: program.status("main")["ready"])
         suspend(node)
-        sent = program(f"tx validator add {keys['vault']} --force --no-wait --key plain/key --dir plain")
+        sent = program(f"tx validator add {keys['vault']} --new-address --force --no-wait --key plain/key --dir plain")
         url = f"{program.url('plain')}/v1/transactions/{sent['id']}"
         added_at = eventually("the key is added", lambda: fetch(url)["height"])
         program.reach("plain", added_at + 1)

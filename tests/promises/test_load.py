@@ -98,7 +98,7 @@ class OutsideNodes(unittest.TestCase):
             program("testnet add later")
             key = program.status("testnet/later")["public_key"]
             program("testnet load before")
-            program(f"tx validator add {key} --power 9")
+            program(f"tx validator add {key} --power 9 --new-address")
             program("tx transfer alice bob 7")
             self.assertNotIn("write-ahead log is missing", (program.folder / "testnet/later/node.log").read_text())
 
@@ -134,7 +134,7 @@ class OutsideNodes(unittest.TestCase):
         with sandbox(binary()) as program:
             program.start_testnet("--private --validators 1")
             program("testnet save private")
-            program("tx network open --yes")
+            program("tx network open --force")
             program("testnet add later")
             program("testnet load private")
             status = program.status("testnet/later")

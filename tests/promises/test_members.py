@@ -47,7 +47,7 @@ class Members(Scene):
         key = self.outsider("guest", "closed")
         self.await_refusal("guest")
         self.assertEqual([program.status("guest")[field] for field in ("height", "peers")], [0, 0])
-        program(f"tx member add {key} --yes --dir closed")
+        program(f"tx member add {key} --new-address --dir closed")
         self.assertEqual(program("query members --dir closed")["members"], [key])
         program.reach("guest", program("tx transfer alice bob 1 --dir closed")["height"])
         [node] = program("status node0 --peers --dir closed")["nodes"]
@@ -65,7 +65,7 @@ class Members(Scene):
         self.start("grown", "--private")
         program("testnet add relay --dir grown")
         key = self.outsider("late", "grown", "relay")
-        program(f"tx member add {key} --yes --dir grown")
+        program(f"tx member add {key} --new-address --dir grown")
         program.reach("late", program("tx transfer alice bob 1 --dir grown")["height"])
 
         def roles():
@@ -97,7 +97,7 @@ class Members(Scene):
         program = self.program
         self.start("live", "--private")
         key = program("init --dir gone")["public_key"]
-        program(f"tx member add {key} --yes --dir live")
+        program(f"tx member add {key} --new-address --dir live")
         program("snapshot take --dir live")
         program("tx validator add node0 --power 5 --dir live")
         program(f"tx member remove {key} --dir live")

@@ -23,7 +23,7 @@ class NewerProtocols(Scene):
         cls.genesis = program.folder / "testnet/genesis.json"
         cls.carol = SecretKey.load(program.folder / "testnet/keys/carol")
         cls.bob = program("query account bob")
-        program(f"tx transfer alice {PAYEE} 1 --yes")
+        program(f"tx transfer alice {PAYEE} 1 --new-address")
         program("mirror before.sqlite --once")
         gift = program(f"tx transfer alice bob {GIFT}")
         cls.height = gift["height"]

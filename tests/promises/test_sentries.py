@@ -36,9 +36,9 @@ class Sentries(unittest.TestCase):
         for name, sentry in sentry_of.items():
             changes = {"paris": name, "10.0.0.2:26000": self.address(sentry)}
             self.init(name, arguments(SENTRIES, "tintype init --name paris ", changes))
-        treasury = program("keys add treasury --dir api")["address"]
+        treasury = program("keys add treasury --dir api")["address_text"]
         program("keys add erin --dir api")
-        program(f"genesis {' '.join(VALIDATORS)} --account treasury={treasury}=1000000 --yes")
+        program(f"genesis {' '.join(VALIDATORS)} --account treasury={treasury}=1000000")
         if protocol:
             for file in ("genesis.json", *(f"{name}/genesis.json" for name in VALIDATORS)):
                 program.write(file, program.read(file) | {"protocol_version": protocol})
@@ -149,7 +149,7 @@ class Sentries(unittest.TestCase):
         self.init("lima-sentry", f"init --no-discovery --genesis genesis.json --peer {peers}")
         processes |= {name: program.start_node(name) for name in ("lima-sentry", "lima")}
         program("status --ready --wait 60 --dir lima")
-        line = f"tx validator add {program.status('lima')['public_key']} --power 3 --dry-run --yes --dir paris"
+        line = f"tx validator add {program.status('lima')['public_key']} --power 3 --dry-run --new-address --dir paris"
         self.assertIn("`tintype remote add NAME URL", program(line, 3)["error"]["help"])
         program(f"remote add lima {program.url('lima-sentry')} --dir paris")
         program(line)

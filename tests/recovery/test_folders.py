@@ -200,7 +200,7 @@ class LostQuorum(Scene):
         program, hosts = self.program, ("paris", "rome", "oslo", "bern")
         keys = {host: SecretKey.create() for host in (*hosts, "stranger")}
         options = addresses(program, hosts)
-        members = [f"--validator {host}={keys[host].public_key}" for host in hosts]
+        members = [f"--validator {host}={keys[host].public_key_bech32}" for host in hosts]
 
         def line(host, label="drill", owner=None):
             members.append(members.pop(0))

@@ -71,7 +71,7 @@ def create_private(program: Program) -> None:
     validator = program(f"keys add validator --dir {VAULT}")["public_key"]
     (program.folder / VAULT / "key").symlink_to("keys/validator")
     erin = program("keys add leaked --dir laptop")["address"]
-    options = f"--private --member {keys[MAIN]} --account erin={erin}=1000 --snapshot-interval 10 --yes"
+    options = f"--private --member {keys[MAIN]} --account erin={erin}=1000 --snapshot-interval 10 --new-address"
     program(f"genesis {PLAIN} vault={validator} {options}")
     for folder in (MAIN, VAULT, "laptop"):
         program.write(f"{folder}/genesis.json", program.read("genesis.json"))
@@ -103,8 +103,8 @@ def write_private(program: Program) -> Any:
     member = program("keys add member --dir laptop")["public_key"]
     for line in (
         f"remote add plain {program.url(PLAIN)} --token-file laptop.token",
-        f"tx member add {member} --key {PLAIN}/key --yes",
-        f"tx member add {member} --key {VAULT}/key --yes",
+        f"tx member add {member} --key {PLAIN}/key --new-address",
+        f"tx member add {member} --key {VAULT}/key --new-address",
         f"keys add fresh --protect {PASSPHRASE}",
         "tx key replace fresh --from leaked --yes",
         f"tx transfer fresh member 5 {PASSPHRASE}",
@@ -183,7 +183,7 @@ def write_books(program: Program) -> Any:
     rows = {f"{number:064}": 1 + number % 7 for number in range(1, LIST_ROWS + 1)}
     lines = (f"{to},0.{cents:02},EUR,{memo_of(to)}\n" for to, cents in rows.items())
     (program.folder / "list.csv").write_text("to,amount,currency,memo\n" + "".join(lines))
-    paying = program.spawn(PAY)
+    paying = program.spawn(f"{PAY} --new-address")
     # The command works through all groups of 63 rows at once.
     eventually("a third of the rows is paid", lambda: program(f"query account {list(rows)[20]}"))
     kill(paying)
@@ -215,12 +215,12 @@ def write_joined(program: Program) -> Any:
         joins[node], keys[node] = knock(program, node, f"join {invitation} --dir {node} {addresses}")
     kill(joins[WAITING])
 
-    program(f"tx member add {keys[MEMBER]} --yes")
+    program(f"tx member add {keys[MEMBER]} --new-address")
     assert joins[MEMBER].wait(TIMEOUT_SECONDS) == 0, f"{MEMBER} has not joined"
     member = program.start_node(MEMBER)
     eventually("lima has a name", lambda: "lima" in program("query members")["names"].values())
 
-    program(f"tx member add {keys[SYNCING]} --yes --no-wait")
+    program(f"tx member add {keys[SYNCING]} --new-address --no-wait")
     kill_between_chunks(program, joins[SYNCING])
     height = program("tx put shelf before kill")["height"]
     program.reach(MEMBER, height)

@@ -252,7 +252,7 @@ class Joined(FurtherChain):
         # A newer snapshot may have replaced a few of them.
         self.assertGreater(len(kept), len(stored) // 2, "the stored chunks were fetched again")
         waiting, key = knock(program, WAITING, f"{join} {WAITING}")
-        program(f"tx member add {keys[WAITING]} --yes")
+        program(f"tx member add {keys[WAITING]} --new-address")
         self.assertEqual((key, waiting.wait(TIMEOUT_SECONDS)), (keys[WAITING], 0))
 
         for node in (SYNCING, WAITING):

@@ -280,9 +280,10 @@ class Tour:
         self.steps(PROGRAMS)
         program.write("list.json", [{"to": "bob", "amount": 5}])
         self.steps(BOOKS)
-        self.steps(REFERENCES)
         (program.folder / "passphrase.txt").write_text("only for this tour\n")
         self.steps(ACCESS)
+        # Once the chain has a unit, the bare amounts of the other steps are refused.
+        self.steps(REFERENCES)
         before, stop, after = OPERATING.partition("testnet stop node2\n")
         self.steps(before + stop)
         self.read_remedy()

@@ -1,10 +1,10 @@
-"""At a terminal, bare hex that nothing confirms is signed only after a yes."""
+"""At a terminal, a yes confirms what cannot be undone, but no digit of an address."""
 
 import os
 import pty
 import unittest
 
-from harness.program import binary, sandbox
+from harness.program import BURNER, binary, sandbox
 
 UNKNOWN = "12" * 32
 
@@ -23,21 +23,13 @@ def at_terminal(program, line, answer):
 
 
 class Questions(unittest.TestCase):
-    def test_only_unconfirmed_hex_is_asked_about(self):
+    def test_giving_up_a_program_is_asked_about_and_unknown_hex_is_not(self):
         with sandbox(binary()) as program:
             program.start_testnet("--validators 1")
-            key = program("keys add stranger --dir elsewhere")["public_key"]
-            for line in (
-                f"tx transfer alice {UNKNOWN} 5",
-                f"tx transfer alice {UNKNOWN} 5 --sign-only --nonce 0 --last-valid 9",
-                f"tx space create notes --writer {UNKNOWN}",
-                f"tx validator add {key} --force",
-                f"testnet fund {UNKNOWN} 5",
-                f"genesis paris={key}",
-            ):
-                self.assertEqual(at_terminal(program, line, ""), (1, True), line)
-            self.assertEqual(program("query account alice")["nonce"], 0)
-            self.assertEqual(at_terminal(program, f"tx transfer alice {UNKNOWN} 5", "y"), (0, True))
-            for line in (f"{UNKNOWN} 5", f"{'34' * 32} 5 --yes", f"{'56' * 32} 5 --json"):
-                self.assertEqual(at_terminal(program, f"tx transfer alice {line}", "n"), (0, False), line)
-            self.assertEqual(program(f"query account {UNKNOWN}")["balance"], 10)
+            self.assertEqual(at_terminal(program, f"tx transfer alice {UNKNOWN} 5", "y"), (2, False))
+            self.assertEqual(at_terminal(program, f"tx transfer alice {UNKNOWN} 5 --new-address", "n"), (0, False))
+            self.assertEqual(program(f"query account {UNKNOWN}")["balance"], 5)
+            (program.folder / "burner.wasm").write_bytes(BURNER)
+            program("program deploy burner burner.wasm")
+            self.assertEqual(at_terminal(program, "program renounce burner", ""), (1, True))
+            self.assertEqual(at_terminal(program, "program renounce burner", "y"), (0, True))

@@ -3,23 +3,28 @@
 use crate::{
     failure::{Failure, Result},
     files::with_rollback,
+    governance::changes::Change,
     names::{
         Names,
-        typed::{TypedIdentities, is_address, is_public_key, is_secret},
+        amounts::{TypedAmount, refuse_bare_amount},
+        typed::{TypedIdentities, is_address, is_public_key, is_secret, unknown_hex},
     },
     nodes::context::Context,
     output::table::fields,
-    sending::review::confirm_hex,
-    setup::{accounts_file, new_node::NodeIdentity},
+    setup::{
+        accounts_file::{self, AccountOptions},
+        new_node::NodeIdentity,
+    },
     testnet::create::now,
 };
 use clap::Args;
 use ledger::{
+    currency::Unit,
     genesis::{Generated, Genesis, GenesisAccount, GenesisValidator, PROTOCOL_VERSION, Parameters},
     hash::Address,
     keys::{PublicKey, SecretKey},
     store::disk::write_atomic,
-    text::{parse_number, secrets::concealed},
+    text::secrets::concealed,
     units::{Amount, Power},
 };
 use node::config::{NodeDir, is_stdin};
@@ -48,8 +53,8 @@ pub struct GenesisArgs {
     /// More accounts: CSV, TSV, JSON or JSON Lines with the columns `address`, `balance` and optionally `name`
     #[arg(long, value_name = "FILE")]
     pub accounts_file: Option<PathBuf>,
-    /// Unit of the balances in --accounts-file that name it, such as EUR. The validators then set it with `tx unit`
-    #[arg(long, value_name = "SYMBOL", requires_all = ["decimals", "accounts_file"])]
+    /// Unit of the balances that name it, such as EUR. The validators then set it with `tx unit`
+    #[arg(long, value_name = "SYMBOL", requires = "decimals")]
     pub unit: Option<String>,
     /// Decimal places of --unit
     #[arg(long, value_name = "N", requires = "unit")]
@@ -63,7 +68,7 @@ pub struct GenesisArgs {
     /// Protocol version that the chain begins with
     #[arg(long, value_name = "N", default_value_t = PROTOCOL_VERSION, value_parser = crate::output::version::parse_protocol)]
     pub protocol: u32,
-    /// Accept only validators and members as peers, and require tokens off loopback
+    /// Accept only validators and members as peers, and require tokens off loopback. Entries cost no deposit
     #[arg(long)]
     pub private: bool,
     /// Public key of another node that may connect (repeatable)
@@ -72,7 +77,13 @@ pub struct GenesisArgs {
     /// Output file; the genesis is also copied to the given node folders
     #[arg(long, default_value = "genesis.json", value_name = "FILE")]
     pub out: PathBuf,
-    /// Don't ask before using a key or an address in hex, which has no checksum
+    /// Confirm an address or key in hex that nobody knows yet. Hex has no checksum
+    #[arg(long)]
+    pub new_address: bool,
+    /// Amounts without a unit are the integers that the ledger stores
+    #[arg(long)]
+    pub raw: bool,
+    /// Has no effect: this command asks nothing
     #[arg(long, short)]
     pub yes: bool,
 }
@@ -80,6 +91,16 @@ pub struct GenesisArgs {
 pub fn run(context: &Context, args: &GenesisArgs) -> Result {
     let names = Names::of(&context.dir);
     let mut typed = TypedIdentities::new(&names);
+    let unit = args.unit.as_ref().zip(args.decimals);
+    let unit = unit
+        .map(|(symbol, decimals)| Unit::new(symbol, decimals))
+        .transpose()?;
+    let unit = unit.as_ref();
+    let options = AccountOptions {
+        unit,
+        new_address: args.new_address,
+        raw: args.raw,
+    };
     let validators: Vec<GenesisValidator> = args
         .validators
         .iter()
@@ -88,23 +109,23 @@ pub fn run(context: &Context, args: &GenesisArgs) -> Result {
     let mut accounts: Vec<GenesisAccount> = args
         .accounts
         .iter()
-        .map(|text| account(text, &mut typed))
+        .map(|text| account(text, &options, &mut typed))
         .collect::<Result<_>>()?;
     let is_taken = |name: &str| {
         validators.iter().any(|v| v.name == name) || accounts.iter().any(|a| a.name == name)
     };
-    let listed = args
-        .accounts_file
-        .as_ref()
-        .map(|file| read_accounts(context, args, file, &is_taken));
-    let (listed, has_hex) = listed.transpose()?.unwrap_or_default();
-    accounts.extend(listed);
+    if let Some(file) = &args.accounts_file {
+        accounts.extend(accounts_file::read(file, context, &options, &is_taken)?);
+    }
     refuse_mixed_up(&validators, &accounts)?;
     let members = args.members.iter().map(|text| typed.validator_key(text));
     let members = members.collect::<Result<_>>()?;
     let mut parameters = Parameters::default();
     if let Some(interval) = args.snapshot_interval {
         parameters.snapshot_interval = interval;
+    }
+    if args.private {
+        parameters.entry_deposit = Amount(0);
     }
     let genesis = Genesis {
         protocol_version: args.protocol,
@@ -133,11 +154,17 @@ pub fn run(context: &Context, args: &GenesisArgs) -> Result {
     let keys = genesis.validators.iter().map(|v| &v.public_key.0);
     let keys = keys.chain(genesis.members.iter().flatten().map(|key| &key.0));
     let mut all = keys.chain(genesis.accounts.iter().map(|a| &a.address.0));
-    if !args.yes && (has_hex || all.any(|bytes| typed.is_unchecked(bytes))) {
-        confirm_hex(context)?;
+    if let Some(bytes) = all.find(|bytes| !args.new_address && typed.is_unchecked(bytes)) {
+        return Err(unknown_hex(bytes));
     }
     let write = |file: &PathBuf| write_atomic(file, genesis.to_json().as_bytes());
     with_rollback(&files, || Ok(files.iter().try_for_each(write)?))?;
+    if let Some(unit) = unit {
+        let command = Change::Unit(unit.clone()).command(&parameters);
+        context.out.note(&format!(
+            "a genesis has no unit: once the chain runs, approve it with `{command}`"
+        ));
+    }
     print(context, &genesis, &files);
     Ok(())
 }
@@ -195,21 +222,6 @@ fn validator(text: &str, typed: &mut TypedIdentities<'_>) -> Result<GenesisValid
     })
 }
 
-fn read_accounts(
-    context: &Context,
-    args: &GenesisArgs,
-    file: &Path,
-    is_taken: &dyn Fn(&str) -> bool,
-) -> Result<(Vec<GenesisAccount>, bool)> {
-    let Some((symbol, decimals)) = args.unit.as_ref().zip(args.decimals) else {
-        return accounts_file::read(file, context, None, is_taken);
-    };
-    let unit = ledger::currency::Unit::new(symbol, decimals)?;
-    let accounts = accounts_file::read(file, context, Some(&unit), is_taken)?;
-    context.out.note(&format!("a genesis has no unit: once the chain runs, approve it with `tintype tx unit {symbol} --decimals {decimals}`"));
-    Ok(accounts)
-}
-
 fn refuse_other_form(name: &str, own: &SecretKey, given: PublicKey) -> Result {
     match given.0 {
         bytes if Some(bytes) == own.try_seed() => Err(about(name, is_secret(name))),
@@ -233,7 +245,11 @@ fn read_identity(path: &Path) -> Result<NodeIdentity> {
     }
 }
 
-fn account(text: &str, typed: &mut TypedIdentities<'_>) -> Result<GenesisAccount> {
+fn account(
+    text: &str,
+    options: &AccountOptions<'_>,
+    typed: &mut TypedIdentities<'_>,
+) -> Result<GenesisAccount> {
     let parts: Vec<&str> = text.split('=').collect();
     let [name, address, balance] = parts.as_slice() else {
         return Err(Failure::usage(format!(
@@ -241,13 +257,24 @@ fn account(text: &str, typed: &mut TypedIdentities<'_>) -> Result<GenesisAccount
             concealed(text)
         )));
     };
-    let balance = parse_number(balance).map_err(|why| {
+    let balance: TypedAmount = balance.parse().map_err(|why| {
         Failure::usage(format!("invalid balance {:?}: {why}", concealed(balance)))
     })?;
+    match (balance.bare(), options.unit) {
+        (Some(bare), Some(unit)) if !options.raw => refuse_bare_amount(bare, unit)?,
+        (None, None) => {
+            return Err(Failure::usage(format!(
+                "the balance of {} names a unit, but the genesis has none",
+                concealed(name)
+            ))
+            .help("give --unit and --decimals"));
+        }
+        _ => {}
+    }
     Ok(GenesisAccount {
         name: (*name).to_owned(),
         address: typed.address(address)?,
-        balance: Amount(balance),
+        balance: balance.in_unit(options.unit)?,
     })
 }
 

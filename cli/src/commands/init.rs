@@ -60,6 +60,8 @@ pub fn run(context: &Context, args: &InitArgs) -> Result {
         name: config.name,
         address: key.address(),
         public_key,
+        address_text: key.address().to_bech32(),
+        public_key_text: public_key.to_bech32(),
         peer_id: peer_id(&public_key),
         dir: shown.to_string(),
     };

@@ -2,12 +2,16 @@
 
 use crate::{
     failure::{Failure, Result},
-    names::{Names, is_ambiguous_name, passphrase},
+    names::{
+        Names, is_ambiguous_name, passphrase,
+        typed::{TypedIdentities, unknown_hex},
+    },
     nodes::context::Context,
     output::table::{fields, table},
     testnet::Testnet,
 };
 use clap::Subcommand;
+use client::{Client, api, paths};
 use ledger::{
     hash::Address,
     keys::{PublicKey, SecretKey},
@@ -48,6 +52,9 @@ pub enum KeysCommand {
         name: String,
         /// Name or address of the account
         account: String,
+        /// Confirm an address in hex that no node knows. Hex has no checksum
+        #[arg(long)]
+        new_address: bool,
     },
     /// List all keys
     List,
@@ -80,6 +87,9 @@ struct KeyInfo {
     name: String,
     address: Address,
     public_key: PublicKey,
+    /// The forms with a checksum, which commands accept without `--new-address`.
+    address_text: String,
+    public_key_text: String,
     /// The address again, if the key has replaced that account's first one.
     #[serde(skip_serializing_if = "Option::is_none")]
     account: Option<Address>,
@@ -95,6 +105,8 @@ impl KeyInfo {
             name: name.to_owned(),
             address,
             public_key,
+            address_text: address.to_bech32(),
+            public_key_text: public_key.to_bech32(),
             account: Some(address).filter(|address| *address != public_key.address()),
         }
     }
@@ -133,8 +145,17 @@ pub fn run(context: &Context, command: &KeysCommand) -> Result {
             write_key_text(&file, &text, true)?;
             show(context, &names, name)
         }
-        KeysCommand::Account { name, account } => {
-            let (file, account) = (client_key(&names, name)?, names.address(account)?);
+        KeysCommand::Account {
+            name,
+            account,
+            new_address,
+        } => {
+            let mut typed = TypedIdentities::new(&names);
+            let (file, account) = (client_key(&names, name)?, typed.address(account)?);
+            // Payments to the key's name will go to this address.
+            if typed.is_unchecked(&account.0) && !new_address && !has_account(context, &account) {
+                return Err(unknown_hex(&account.0));
+            }
             let own = names.identity(name)?.0.address();
             link_account(&file, Some(account).filter(|account| *account != own))?;
             publish_name(context);
@@ -150,6 +171,11 @@ pub fn run(context: &Context, command: &KeysCommand) -> Result {
         }
         KeysCommand::Export { name, file } => export(context, &names, name, file.as_deref()),
     }
+}
+
+fn has_account(context: &Context, address: &Address) -> bool {
+    let ask = |client: Client| client.get::<api::Account>(&paths::account(address)).is_ok();
+    context.client().is_ok_and(ask)
 }
 
 fn show(context: &Context, names: &Names, name: &str) -> Result {

@@ -115,12 +115,12 @@ impl Approving<'_> {
 
     fn by_local_keys(&self) -> Result<WithApproval<Explained<TransactionAnswer>>> {
         let sender = sender(self.client, self.context)?;
-        let mut last = None;
+        let (mut last, mut skipped) = (None, None);
         let keys = self.local_keys()?;
         for key in &keys {
             match sender.send_explained(key, &[self.change.operation()], self.options) {
                 Ok(answer) => last = Some(answer),
-                Err(error) if error.code == "already_approved" => {}
+                Err(error) if error.code == "already_approved" => skipped = Some(error),
                 Err(error) => return Err(self.explain(error.into())),
             }
         }
@@ -132,7 +132,13 @@ impl Approving<'_> {
             return Err(Failure::failed("no_validator_key", message)
                 .help(format!("the other validators run `{command}`")));
         }
-        self.finish(last.ok_or_else(|| self.already_approved())?, &addresses)
+        let result = self.finish(last.ok_or_else(|| self.already_approved())?, &addresses)?;
+        // Only the node says that the skipped approval exists, so the state must show the quorum.
+        let has_quorum = result.approval.as_ref().is_some_and(|after| after.quorum);
+        match skipped {
+            Some(error) if !has_quorum => Err(Failure::from(error).with_details(&result)),
+            _ => Ok(result),
+        }
     }
 
     /// The ledger calls a change unsound if a quorum has made it meanwhile.

@@ -3,5 +3,7 @@
 pub mod approvals;
 pub mod changes;
 pub mod support;
+pub mod switch;
+mod trust;
 pub mod upgrade;
 pub mod validator_name;

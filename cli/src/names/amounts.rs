@@ -17,6 +17,10 @@ use std::{str::FromStr, time::Duration};
 /// A result is not held back long for the way in which it is shown.
 const DISPLAY_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// The advice for an amount that is signed without a node.
+pub const RAW_HELP: &str =
+    "add --raw, and give the integer that the ledger stores: with two decimals, 12.50 is 1250";
+
 /// `1250`, which is what the ledger counts, or `12.50EUR`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TypedAmount {
@@ -25,6 +29,28 @@ pub struct TypedAmount {
     symbol: String,
     /// As in `1,500`, which many people would read as a fraction.
     has_lone_comma: bool,
+}
+
+impl TypedAmount {
+    /// The number, if it names no unit.
+    pub fn bare(&self) -> Option<Amount> {
+        self.symbol.is_empty().then_some(Amount(self.whole))
+    }
+
+    /// The amount on a chain with this unit.
+    pub fn in_unit(&self, unit: Option<&Unit>) -> Result<Amount> {
+        if let Some(amount) = self.bare() {
+            return Ok(amount);
+        }
+        let unit = with_symbol(unit, &self.symbol)?;
+        if self.has_lone_comma && unit.decimals() >= 3 {
+            return Err(
+                Failure::usage("the comma may group digits or begin a fraction")
+                    .help("write 1500 or 1.500 for 1,500"),
+            );
+        }
+        Ok(unit.amount(self.whole, &self.fraction)?)
+    }
 }
 
 impl FromStr for TypedAmount {
@@ -86,10 +112,7 @@ impl Names {
         if let Some(Some(unit)) = self.unit.get() {
             return Ok(Some(unit.clone()));
         }
-        let offline = || {
-            Failure::usage("an amount with a unit needs a node")
-                .help("give the whole number that the ledger counts")
-        };
+        let offline = || Failure::usage("an amount with a unit needs a node").help(RAW_HELP);
         let mut unit = None;
         self.context.as_ref().ok_or_else(offline)?.read(|client| {
             unit = get_unit(&proof_checker(self.dir(), client)?, None)?;
@@ -134,33 +157,34 @@ impl Names {
 
     /// The chain's unit, if it has the symbol that was typed.
     pub fn unit_named(&self, symbol: &str) -> Result<Unit> {
-        let symbol = Unit::new(symbol, 0)?.symbol().to_owned();
-        match self.unit()? {
-            Some(unit) if unit.symbol() == symbol => Ok(unit),
-            Some(unit) => Err(Failure::usage(format!(
-                "the chain's unit is {}, not {symbol}",
-                unit.symbol()
-            ))),
-            None => Err(Failure::usage(format!(
-                "the chain has no unit, so it does not know {symbol}"
-            ))
-            .help("give a whole number, or let the validators run `tintype tx unit`")),
-        }
+        with_symbol(self.unit()?.as_ref(), symbol).cloned()
     }
+}
 
-    /// Asks a node only if the amount names a unit.
-    pub fn amount(&self, typed: &TypedAmount) -> Result<Amount> {
-        if typed.symbol.is_empty() {
-            return Ok(Amount(typed.whole));
-        }
-        let unit = self.unit_named(&typed.symbol)?;
-        if typed.has_lone_comma && unit.decimals() >= 3 {
-            return Err(
-                Failure::usage("the comma may group digits or begin a fraction")
-                    .help("write 1500 or 1.500 for 1,500"),
-            );
-        }
-        Ok(unit.amount(typed.whole, &typed.fraction)?)
+/// Refuses an amount that was typed without a unit, if that leaves two readings.
+pub fn refuse_bare_amount(amount: Amount, unit: &Unit) -> Result {
+    if unit.decimals() == 0 || amount.0 == 0 {
+        return Ok(());
+    }
+    let (symbol, stored) = (unit.symbol(), unit.decimal(amount.0.into()));
+    let message = format!("the amount {amount} can mean {amount} {symbol} or {stored} {symbol}");
+    Err(Failure::usage(message).help(format!(
+        "write {amount}{symbol} or {stored}{symbol}; with --raw, it means {stored} {symbol}"
+    )))
+}
+
+fn with_symbol<'a>(unit: Option<&'a Unit>, symbol: &str) -> Result<&'a Unit> {
+    let symbol = Unit::new(symbol, 0)?.symbol().to_owned();
+    match unit {
+        Some(unit) if unit.symbol() == symbol => Ok(unit),
+        Some(unit) => Err(Failure::usage(format!(
+            "the chain's unit is {}, not {symbol}",
+            unit.symbol()
+        ))),
+        None => Err(Failure::usage(format!(
+            "the chain has no unit, so it does not know {symbol}"
+        ))
+        .help("give a whole number, or let the validators run `tintype tx unit`")),
     }
 }
 

@@ -73,7 +73,7 @@ fn a_validator_is_a_node_or_a_public_key() {
     assert_eq!(typed.validator_key("node4"), Ok(node));
     assert_eq!(typed.validator_key(&node.to_bech32()), Ok(node));
     assert_eq!(typed.validator_key(&client.to_string()), Ok(client));
-    assert!(!typed.has_unchecked());
+    assert!(!typed.is_unchecked(&client.0));
     let (known, other) = (key(2).address().to_string(), key(3).address().to_bech32());
     for nobody in ["erin", &"0".repeat(64), &known, &other] {
         let refused = typed.validator_key(nobody).unwrap_err();

@@ -1,21 +1,24 @@
-//! Resolves addresses and public keys that will be signed, and refuses what is known to be
+//! Resolves addresses, public keys and amounts that will be signed, and refuses what is known to be
 //! something else.
 //!
 //! Bare hex has no checksum and does not say what it is. So it is compared with all local keys, and
-//! remembered: `sending::review` compares it with the chain, too.
+//! remembered: `sending::review` compares it with the chain, too. The same goes for an amount
+//! without a unit.
 
-use super::{Names, invalid_identity};
+use super::{Names, amounts::TypedAmount, invalid_identity};
 use crate::failure::{Exit, Failure, Result};
 use ledger::{
     hash::Address,
     keys::{PublicKey, SecretKey},
     text::{Identity, IdentityError},
+    units::Amount,
 };
 use std::collections::{BTreeMap, BTreeSet};
 
 pub struct TypedIdentities<'a> {
     pub names: &'a Names,
     unchecked: BTreeSet<[u8; 32]>,
+    bare_amount: Option<Amount>,
     /// The names that were resolved to validators of the genesis.
     pub genesis_validators: BTreeMap<String, Address>,
 }
@@ -25,6 +28,7 @@ impl<'a> TypedIdentities<'a> {
         Self {
             names,
             unchecked: BTreeSet::new(),
+            bare_amount: None,
             genesis_validators: BTreeMap::new(),
         }
     }
@@ -34,13 +38,25 @@ impl<'a> TypedIdentities<'a> {
         self.unchecked.contains(bytes)
     }
 
-    pub fn has_unchecked(&self) -> bool {
-        !self.unchecked.is_empty()
+    /// The first amount that was typed without a unit, except 0, which is the same in any unit.
+    pub const fn bare_amount(&self) -> Option<Amount> {
+        self.bare_amount
     }
 
-    /// Like [`Names::address`], for an address that gets money or rights.
+    /// Asks a node only if the amount names a unit.
+    pub fn amount(&mut self, typed: &TypedAmount) -> Result<Amount> {
+        let Some(amount) = typed.bare() else {
+            return typed.in_unit(self.names.unit()?.as_ref());
+        };
+        if amount.0 > 0 {
+            self.bare_amount.get_or_insert(amount);
+        }
+        Ok(amount)
+    }
+
+    /// Like [`Names::recipient`], for an address that gets money or rights.
     pub fn address(&mut self, text: &str) -> Result<Address> {
-        let address = self.names.address(text)?;
+        let address = self.names.recipient(text)?;
         if let Ok(Identity::Bare(bytes)) = Identity::parse(text)
             && self.names.name_of(&address).is_none()
         {
@@ -86,6 +102,20 @@ impl<'a> TypedIdentities<'a> {
             false => Err(not_a_node(format!("{key:.8}... is not a valid public key"))),
         }
     }
+}
+
+/// The error for an address or key in hex that nothing confirms.
+///
+/// It shows only the first digits, since the hex may be a secret. It never shows the text form,
+/// which would give a wrong digit a valid checksum.
+pub fn unknown_hex(bytes: &[u8; 32]) -> Failure {
+    let message = format!(
+        "{:.8}... is not a known address or key, and hex has no checksum that would show a wrong digit",
+        hex::encode(bytes)
+    );
+    Failure::new(Exit::Usage, "new_address", message).help(
+        "get the form that begins with tt1 or ttpub1 from its owner, or check each digit and add --new-address",
+    )
 }
 
 /// The error for the public key of `whose` in the place of an address.

@@ -84,8 +84,8 @@ impl SendArgs {
 
     pub(crate) const fn consent(&self, force: bool) -> Consent {
         Consent {
-            yes: self.yes || self.dry_run,
             new_address: self.new_address,
+            raw: self.raw,
             force,
         }
     }

@@ -1,6 +1,6 @@
 //! Transactions that are signed in one place and sent from another.
 
-use super::{args::SendArgs, review::confirm_hex};
+use super::{args::SendArgs, review};
 use crate::{
     failure::{Exit, Failure, Result},
     names::typed::TypedIdentities,
@@ -27,6 +27,7 @@ pub fn sign_offline(
     operations: Vec<Operation>,
     typed: &TypedIdentities<'_>,
 ) -> Result {
+    review::without_node(&operations, typed, args.consent(false))?;
     let signed = Transaction {
         chain: offline_chain(context, args)?,
         sender: key.public_key(),
@@ -44,9 +45,6 @@ pub fn sign_offline(
         )
         .help("split it into smaller transactions")
     })?;
-    if typed.has_unchecked() && !args.yes {
-        confirm_hex(context)?;
-    }
     print(context, &signed);
     Ok(())
 }

@@ -96,17 +96,13 @@ impl<'a> Submission<'a> {
             .run(operations)?;
             Ok::<_, Failure>((client, findings))
         };
-        let (client, findings) = match attempt() {
+        match attempt() {
             // The node has died since it was chosen.
             Err(failure) if failure.exit == Exit::Unreachable && context.nodes.len() != 1 => {
                 attempt()
             }
             reviewed => reviewed,
-        }?;
-        Ok((
-            client.with_deadline(Some(deadline + findings.thinking)),
-            findings,
-        ))
+        }
     }
 
     pub(crate) fn send(&self, key: &SecretKey, operations: Vec<Operation>) -> Result {

@@ -1,8 +1,8 @@
 //! Reads `--accounts-file`, the accounts of a new genesis.
 
 use crate::{
-    failure::Result,
-    names::{Names, is_ambiguous_name},
+    failure::{Failure, Result},
+    names::{Names, is_ambiguous_name, typed::unknown_hex},
     nodes::context::Context,
     output::table::visible,
 };
@@ -16,23 +16,33 @@ use std::{collections::BTreeMap, path::Path};
 /// A genesis file may have 64 MiB, and an account takes up to 240 bytes there.
 const ACCOUNTS_MAX: usize = 250_000;
 
-/// Also returns whether an address is in hex that nothing confirms. An account without a name is
-/// named by its address. `is_taken` knows the names of the other accounts.
+/// The options of a command that say how to read its accounts.
+pub(crate) struct AccountOptions<'a> {
+    pub unit: Option<&'a ledger::currency::Unit>,
+    pub new_address: bool,
+    pub raw: bool,
+}
+
+/// An account without a name is named by its address. `is_taken` knows the names of the other
+/// accounts.
 pub(crate) fn read(
     path: &Path,
     context: &Context,
-    unit: Option<&ledger::currency::Unit>,
+    options: &AccountOptions<'_>,
     is_taken: &dyn Fn(&str) -> bool,
-) -> Result<(Vec<GenesisAccount>, bool)> {
+) -> Result<Vec<GenesisAccount>> {
     let names = Names::of(&context.dir);
     let known = names.known_accounts(None)?;
     let mut accounts = Vec::new();
-    let mut has_hex = false;
+    let mut first_hex = None;
     let mut by_address = BTreeMap::new();
     let mut by_name = BTreeMap::new();
     let mut supply = 0u64;
     let file = rows::RowFile::open(path, &["address", "balance"])?;
-    let mut amounts = rows::AmountColumn::of(&file, "balance", unit, false)?;
+    let mut amounts = rows::AmountColumn::of(&file, "balance", options.unit, false)?;
+    if options.raw {
+        amounts.read_raw();
+    }
     file.read(&mut |row| {
         let (address, is_hex) = known.address(row, "address")?;
         let balance = amounts.read(row)?.0;
@@ -59,7 +69,9 @@ pub(crate) fn read(
                 .invalid(format_args!("a genesis may have {ACCOUNTS_MAX} accounts"))
                 .help("pay the others with `tintype tx pay`"));
         }
-        has_hex |= is_hex;
+        if is_hex && !options.new_address {
+            first_hex.get_or_insert((address, row.place));
+        }
         accounts.push(GenesisAccount {
             name,
             address,
@@ -70,7 +82,12 @@ pub(crate) fn read(
     for doubt in amounts.warnings()? {
         context.out.note(&format!("warning: {}", visible(&doubt)));
     }
-    Ok((accounts, has_hex))
+    if let Some((address, place)) = first_hex {
+        let failure = unknown_hex(&address.0);
+        let message = format!("{place}: {failure}");
+        return Err(Failure { message, ..failure });
+    }
+    Ok(accounts)
 }
 
 fn name_in(

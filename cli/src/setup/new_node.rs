@@ -37,6 +37,11 @@ pub struct NodeIdentity {
     pub name: String,
     pub address: Address,
     pub public_key: PublicKey,
+    /// The forms with a checksum, which commands accept without `--new-address`.
+    #[serde(default)]
+    pub address_text: String,
+    #[serde(default)]
+    pub public_key_text: String,
     #[serde(default)]
     pub peer_id: String,
     #[serde(default)]

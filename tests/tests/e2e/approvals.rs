@@ -169,7 +169,7 @@ fn replace_key(operators: &[Operator<'_>; 4], n: usize) -> String {
     let (owner, net) = (&operators[n], operators[n].0);
     let [first, second, third] = [1, 2, 3].map(|step| &operators[(n + step) % 4]);
     let new = text(&owner.ok("keys add next"), "public_key").to_owned();
-    let line = format!("tx validator replace node{n} {new}");
+    let line = format!("tx validator replace node{n} {new} --new-address");
     let sent = first.ok(&line);
     assert_eq!(sent["approval"]["quorum"], false, "{sent}");
     let command = second.printed_command(&sent);

@@ -38,7 +38,10 @@ fn a_payment_during_a_partition_is_made_once() {
     let client = Client::new("node0", status["nodes"][0]["http"].as_str().unwrap());
     let alice = SecretKey::from_seed([1; 32]);
     let shop = Address([2; 32]);
-    testnet.run(&format!("testnet fund {} 1000", alice.address()));
+    testnet.run(&format!(
+        "testnet fund {} 1000",
+        alice.address().to_bech32()
+    ));
     let pay = |seconds| {
         let transfer = Operation::Transfer {
             to: shop,

@@ -64,7 +64,7 @@ fn a_chain_is_created_and_run_without_the_launcher() {
     let chain = laptop.ok(&format!(
         "genesis {} --account alice={}=1000 --out {}/genesis.json",
         folders.join(" "),
-        text(&alice, "address"),
+        text(&alice, "address_text"),
         folders[0]
     ));
     let chain = text(&chain, "chain_id");

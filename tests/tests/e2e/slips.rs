@@ -99,7 +99,10 @@ fn recipients_that_are_something_else_are_refused(net: &Testnet) {
         net.ok(&format!("query account {}", stranger.address()))["balance"],
         1008
     );
-    let output = net.run(&format!("tx transfer bob {} 1", Address([9; 32])));
+    let output = net.run(&format!(
+        "tx transfer bob {} 1 --new-address",
+        Address([9; 32])
+    ));
     assert!(
         output.stderr.contains(&Address([9; 32]).to_bech32()),
         "{output:?}"
@@ -185,8 +188,7 @@ fn files_are_read_as_people_save_them(net: &Testnet) {
         3,
         "too_large",
     );
-    let offline =
-        "tx transfer dave bob 3 --sign-only --nonce 0 --last-valid 100,000 --node 127.0.0.1:1";
+    let offline = "tx transfer dave bob 3 --sign-only --nonce 0 --last-valid 100,000 --raw --node 127.0.0.1:1";
     let signed = file(net, "signed", utf16(&net.ok(offline).to_string()));
     assert_eq!(net.ok(&format!("tx send {signed}"))["status"], "committed");
     net.ok("snapshot take");
@@ -215,7 +217,7 @@ fn a_change_that_would_stop_the_chain_needs_force(net: &Testnet) {
     for line in [
         "tx validator remove node2".to_owned(),
         format!(
-            "tx validator add {} --timeout 1 {remote}",
+            "tx validator add {} --new-address --timeout 1 {remote}",
             local_key(net, "follower/key").public_key()
         ),
         format!(

@@ -97,7 +97,8 @@ pub fn run(context: &Context, args: &JoinArgs) -> Result {
         context.out.note("warning: no node of the invitation has the blocks from before this chain began. To get them, run this again with the line of a node that has the folder `past`");
     }
     let document = json!({
-        "name": config.name, "public_key": key, "chain_id": invitation.chain_id, "height": status.height,
+        "name": config.name, "public_key": key, "public_key_text": key.to_bech32(),
+        "chain_id": invitation.chain_id, "height": status.height,
         "root": status.state_root, "origin": status.origin, "lacks_past": lacks_past,
     });
     context.out.result(&document, || {

@@ -6,7 +6,7 @@ mod read;
 
 use crate::{
     failure::{Failure, Result},
-    names::amounts::TypedAmount,
+    names::{amounts::TypedAmount, typed::TypedIdentities},
     nodes::{
         context::Context,
         reading::{ReadArgs, Reading},
@@ -14,7 +14,7 @@ use crate::{
     sending::{
         args::SendArgs,
         module_file::read_code,
-        submit::{give_program, submit_one},
+        submit::{self, Submission, give_program, named_signer, submit_one},
     },
 };
 use clap::Subcommand;
@@ -63,7 +63,7 @@ pub enum ProgramCommand {
         /// Its arguments
         #[arg(value_name = "JSON", allow_negative_numbers = true)]
         arguments: Option<String>,
-        /// Pay this amount to the program with the call
+        /// Pay this amount to the program with the call: 1250, or 12.50EUR on a chain with that unit
         #[arg(
             long,
             value_name = "N",
@@ -152,8 +152,16 @@ pub fn run(context: &Context, command: &ProgramCommand) -> Result {
             amount,
             send,
         } => {
-            let amount = send.names(context).amount(amount)?;
-            submit(name, call(method, arguments.as_deref(), amount)?, send)
+            let names = send.names(context);
+            let mut typed = TypedIdentities::new(&names);
+            let action = call(method, arguments.as_deref(), typed.amount(amount)?)?;
+            check(name, action)?;
+            let submission = Submission::new(context, send, false, &typed);
+            submit::submit(
+                &submission,
+                &named_signer(send, &names)?,
+                vec![action.operation(name)],
+            )
         }
         ProgramCommand::Query {
             name,

@@ -4,7 +4,7 @@ use super::{RestoreArgs, belongings};
 use crate::{
     archives::restored::print,
     failure::{Failure, Result},
-    names::inherited,
+    names::{inherited, typed::unknown_hex},
     nodes::{context::Context, remotes},
     setup::settings::{SettingsArgs, host_config},
     testnet::create::create_host,
@@ -15,7 +15,7 @@ use ledger::{
     hash::Address,
     keys::{PublicKey, SecretKey},
     state::{State, access::LaterAccess},
-    text::{parse_number, parse_public_key},
+    text::{Identity, parse_number, parse_public_key},
     units::Power,
 };
 use node::config::{Config, NodeDir, Remote, read_key, write_remotes};
@@ -27,11 +27,14 @@ use std::path::{Path, PathBuf};
 pub struct HostArgs {
     /// A validator of the new chain (repeatable). All members give the same list
     #[arg(long, value_name = "NAME=PUBLIC_KEY[=POWER]", value_parser = parse_validator, requires = "label", conflicts_with_all = ["validators", "validator_key", "base_port"])]
-    pub validator: Vec<GenesisValidator>,
+    pub validator: Vec<WithKey<GenesisValidator>>,
     /// Public key of a further node that may connect to a private chain, such as the new node of a
     /// signer (repeatable). All members must pass the same list
-    #[arg(long, value_name = "KEY", requires = "label")]
-    pub member: Vec<PublicKey>,
+    #[arg(long, value_name = "KEY", value_parser = parse_key, requires = "label")]
+    pub member: Vec<WithKey<PublicKey>>,
+    /// Confirm a key in hex that the old chain does not know. Hex has no checksum
+    #[arg(long, requires = "label")]
+    pub new_address: bool,
     /// Name of this attempt. All members must pass the same name, which must not have been used
     /// before
     #[arg(long, value_name = "TEXT", requires = "validator", conflicts_with_all = ["validators", "validator_key", "base_port"], value_parser = NonEmptyStringValueParser::new())]
@@ -43,16 +46,31 @@ pub struct HostArgs {
     pub settings: SettingsArgs,
 }
 
-fn parse_validator(text: &str) -> std::result::Result<GenesisValidator, String> {
+/// A value with a public key, and whether that was typed as hex.
+#[derive(Clone, Debug)]
+pub struct WithKey<T> {
+    value: T,
+    in_hex: Option<PublicKey>,
+}
+
+fn parse_key(text: &str) -> std::result::Result<WithKey<PublicKey>, String> {
+    let value = PublicKey(parse_public_key(text).map_err(|why| why.to_string())?);
+    let in_hex = matches!(Identity::parse(text), Ok(Identity::Bare(_))).then_some(value);
+    Ok(WithKey { value, in_hex })
+}
+
+fn parse_validator(text: &str) -> std::result::Result<WithKey<GenesisValidator>, String> {
     let (name, rest) = text
         .split_once('=')
         .ok_or("expected a name, `=`, and a public key")?;
     let (key, power) = rest.split_once('=').unwrap_or((rest, "1"));
-    Ok(GenesisValidator {
+    let WithKey { value, in_hex } = parse_key(key)?;
+    let value = GenesisValidator {
         name: name.to_owned(),
-        public_key: PublicKey(parse_public_key(key).map_err(|why| why.to_string())?),
+        public_key: value,
         power: Power(parse_number(power).map_err(|why| format!("invalid power: {why}"))?),
-    })
+    };
+    Ok(WithKey { value, in_hex })
 }
 
 /// Refuses a listed key that the old chain knows as an address or as a secret.
@@ -79,12 +97,14 @@ pub fn run(context: &Context, args: &RestoreArgs, label: &str) -> Result {
     let (host, dir) = (&args.host, NodeDir::new(&context.dir));
     let load = |workspace: Option<&mut Workspace>| -> Result<_> {
         let mut recovery = args.recover(context, workspace)?;
+        let validators = Vec::from_iter(host.validators().cloned());
+        refuse_other_forms(&validators, &recovery.state)?;
+        host.refuse_unknown_hex(&dir, &recovery.state)?;
         let (mut keys, access) = (host.member.iter(), LaterAccess::after(recovery.state));
-        let access = keys.try_fold(access, |access, key| access.with_member(*key));
+        let access = keys.try_fold(access, |access, key| access.with_member(key.value));
         let invalid = || Failure::usage("a --member is not a valid public key, or one too many");
         recovery.state = access.ok_or_else(invalid)?.kept();
-        refuse_other_forms(&host.validator, &recovery.state)?;
-        let genesis = recovery.shared_genesis(label, host.validator.clone(), Vec::new())?;
+        let genesis = recovery.shared_genesis(label, validators, Vec::new())?;
         Ok((recovery, genesis))
     };
     if args.dry_run {
@@ -165,10 +185,34 @@ pub fn run(context: &Context, args: &RestoreArgs, label: &str) -> Result {
 }
 
 impl HostArgs {
+    fn validators(&self) -> impl Iterator<Item = &GenesisValidator> {
+        self.validator.iter().map(|typed| &typed.value)
+    }
+
+    /// Refuses hex that is neither this member's own key nor one that the old chain knows.
+    fn refuse_unknown_hex(&self, dir: &NodeDir, state: &State) -> Result {
+        if self.new_address {
+            return Ok(());
+        }
+        let own = read_key(&self.key.clone().unwrap_or_else(|| dir.key_file()));
+        let mut known = state.members().keys;
+        known.extend(own.ok().map(|key| key.public_key()));
+        let is_unknown = |key: &PublicKey| {
+            !known.contains(key)
+                && !state.has_account(&key.address())
+                && state.next_validators().get(&key.address()).is_none()
+        };
+        let validators = self.validator.iter().filter_map(|typed| typed.in_hex);
+        let mut in_hex = validators.chain(self.member.iter().filter_map(|typed| typed.in_hex));
+        in_hex
+            .find(is_unknown)
+            .map_or(Ok(()), |key| Err(unknown_hex(&key.0)))
+    }
+
     /// The key in a file, and the name of its validator.
     fn own_key(&self, file: &Path) -> Result<(SecretKey, &str)> {
         let key = read_key(file)?;
-        if self.validator.iter().any(|v| v.public_key.0 == key.seed()) {
+        if self.validators().any(|v| v.public_key.0 == key.seed()) {
             return Err(Failure::usage(format!("{} has a public key of the list, not a secret key", file.display()))
                 .help("give --key the file `key` in the validator's folder, and --validator only public keys"));
         }
@@ -176,7 +220,7 @@ impl HostArgs {
         let config = NodeDir::new(file.parent().unwrap_or(Path::new("."))).config();
         let signer = config.ok().and_then(|config| config.signer);
         let own = signer.map_or(key.public_key(), |signer| signer.public_key);
-        match self.validator.iter().find(|v| v.public_key == own) {
+        match self.validators().find(|v| v.public_key == own) {
             Some(own) => Ok((key, &own.name)),
             None => Err(Failure::usage(format!(
                 "no --validator has the public key of {}, {}",
@@ -194,7 +238,7 @@ impl HostArgs {
             found = remotes(folders[1].path())?;
         }
         for remote in &mut found {
-            let validator = self.validator.iter().find(|v| v.name == remote.name);
+            let validator = self.validators().find(|v| v.name == remote.name);
             (remote.chain_id, remote.public_key) = (None, validator.map(|v| v.public_key));
         }
         Ok(found)

@@ -21,12 +21,18 @@ const COMMIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Debug, Args)]
 pub struct FundArgs {
-    /// Account: a name or an address
+    /// Account: a name, an address, or program:NAME
     pub name: String,
-    /// Amount to give
+    /// Amount to give: 1250, or 12.50EUR on a chain with that unit
     #[arg(allow_negative_numbers = true)]
     pub amount: crate::names::amounts::TypedAmount,
-    /// Don't ask before creating an account whose address is in hex, which has no checksum
+    /// Confirm an address or key in hex that nobody knows yet. Hex has no checksum
+    #[arg(long)]
+    pub new_address: bool,
+    /// Amounts without a unit are the integers that the ledger stores
+    #[arg(long)]
+    pub raw: bool,
+    /// Has no effect: this command asks nothing
     #[arg(long, short)]
     pub yes: bool,
 }
@@ -38,11 +44,11 @@ pub fn run(context: &Context, args: &FundArgs) -> Result {
     let mut typed = TypedIdentities::new(&names);
     let to = typed.address(&args.name)?;
     let client = context.client()?;
-    let amount = names.amount(&args.amount)?;
+    let amount = typed.amount(&args.amount)?;
     let transfer = [Operation::Transfer { to, amount }];
     let consent = Consent {
-        new_address: false,
-        yes: args.yes,
+        new_address: args.new_address,
+        raw: args.raw,
         force: false,
     };
     let findings = Review {

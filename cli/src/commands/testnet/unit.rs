@@ -17,7 +17,7 @@ use ledger::{
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
 pub struct UnitArgs {
-    /// Give amounts this unit, such as EUR. It is set once
+    /// Give amounts this unit, such as EUR. It is set once. In a new testnet, entries then cost no deposit
     #[arg(long, value_name = "SYMBOL", requires = "decimals")]
     unit: Option<String>,
     /// Decimal places of --unit. With 2, the amount 1250 is 12.50
@@ -26,6 +26,10 @@ pub struct UnitArgs {
 }
 
 impl UnitArgs {
+    pub const fn is_given(&self) -> bool {
+        self.unit.is_some()
+    }
+
     pub fn checked(&self, protocol: Option<u32>) -> Result<Option<Unit>> {
         let Some((symbol, decimals)) = self.unit.as_ref().zip(self.decimals) else {
             return Ok(None);

@@ -13,7 +13,7 @@ use crate::{
         table::{grouped, visible},
     },
     setup::{
-        accounts_file,
+        accounts_file::{self, AccountOptions},
         first_block::{FIRST_BLOCK_TIMEOUT, first_block},
         settle::settle_unless,
     },
@@ -63,10 +63,16 @@ pub struct UpArgs {
     /// More accounts for a new testnet: CSV, TSV, JSON or JSON Lines with the columns `address`, `balance` and optionally `name`
     #[arg(long, value_name = "FILE", conflicts_with = "fork")]
     pub accounts_file: Option<PathBuf>,
+    /// Confirm the addresses in --accounts-file that are in hex. Hex has no checksum
+    #[arg(long, requires = "accounts_file")]
+    pub new_address: bool,
+    /// Balances in --accounts-file without a unit are the integers that the ledger stores
+    #[arg(long, requires = "accounts_file")]
+    pub raw: bool,
     /// Number of generated records in the initial state of a new testnet, to test large states [default: 0]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(..=Generated::COUNT_MAX))]
     pub entries: Option<u64>,
-    /// Make a new testnet private: only validators and members can connect
+    /// Make a new testnet private: only validators and members can connect, and entries cost no deposit
     #[arg(long, conflicts_with = "fork")]
     pub private: bool,
     /// Protocol version that a new testnet begins with; a fork keeps that of its source [default: the newest]
@@ -123,6 +129,7 @@ impl UpArgs {
             accounts: self.accounts.map(usize::from),
             entries: self.entries,
             private: self.private,
+            has_unit: self.unit.is_given(),
             protocol: self.protocol,
             base_port: self.base_port,
             fresh: self.fresh,
@@ -136,9 +143,15 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
     let testnet = Testnet::at(&context.dir);
     let plan = args.plan();
     let unit = args.unit.checked(args.protocol)?;
-    let (listed, _) = match &args.accounts_file {
-        Some(file) => accounts_file::read(file, context, unit.as_ref(), &create::is_usual_name)?,
-        None => Default::default(),
+    let options = AccountOptions {
+        unit: unit.as_ref(),
+        // The file of an existing testnet is compared with its genesis.
+        new_address: args.new_address || (testnet.genesis_file().exists() && !args.fresh),
+        raw: args.raw,
+    };
+    let listed = match &args.accounts_file {
+        Some(file) => accounts_file::read(file, context, &options, &create::is_usual_name)?,
+        None => Vec::new(),
     };
     let signals = StopSignals::listen()?;
     if !testnet.genesis_file().exists() {

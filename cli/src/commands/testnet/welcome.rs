@@ -28,11 +28,15 @@ pub(super) fn print(context: &Context, testnet: &Testnet, has_block: bool) -> Re
     let payee = accounts.get(1).map_or(FAUCET, |account| &account.name);
     let groups = accounts.chunk_by(|a, b| a.balance == b.balance);
     let groups = Vec::from_iter(groups.map(|group| group_text(group, &names)));
+    let amount = payer.balance.0.min(5);
+    let amount = match names.shown_unit() {
+        Some(unit) => unit.decimal(amount.into()) + unit.symbol(),
+        None => amount.to_string(),
+    };
     context.out.note(&format!(
-        "funded accounts: {}\nnext, make a payment: tintype tx transfer {} {payee} {}{}",
+        "funded accounts: {}\nnext, make a payment: tintype tx transfer {} {payee} {amount}{}",
         groups.join("; "),
         payer.name,
-        payer.balance.0.min(5),
         context.dir_option()
     ));
     Ok(())

@@ -38,7 +38,7 @@ use ledger::{
 /// Approves with the key `named`, or else with that of the node's folder, or those of the testnet.
 pub fn run(context: &Context, args: &TxArgs, named: Option<SecretKey>) -> Result {
     if let TxCommand::Parameter(parameter) = &args.command {
-        parameter.values()?;
+        parameter.check()?;
     }
     let local = Names::of(&context.dir);
     let is_named = named.is_some();
@@ -73,10 +73,10 @@ pub fn run(context: &Context, args: &TxArgs, named: Option<SecretKey>) -> Result
     };
     let closing = check_network((context, &client), state, change, args.force)?;
     let admitted = still_admitted::check(context, &client, state, change);
-    let thinking = review.run(&[change.operation()])?.thinking;
+    review.run(&[change.operation()])?;
     let approving = Approving {
         context,
-        client: &client.with_deadline(Some(deadline + thinking)),
+        client: &client,
         state,
         change,
         options,
@@ -97,13 +97,16 @@ pub fn run(context: &Context, args: &TxArgs, named: Option<SecretKey>) -> Result
     Ok(())
 }
 
-/// Checks a change that can cut nodes off.
+/// Checks a change that can cut nodes off, or let anybody in.
 fn check_network(
     asked: (&Context, &Client),
     state: &ChangeState,
     change: &Change,
     force: bool,
 ) -> Result<Option<Closing>> {
+    if *change == Change::Network(NetworkChange::Open) && !force {
+        refuse_free_storage(state)?;
+    }
     let after = match change {
         Change::Network(NetworkChange::AddMember(_)) => None,
         Change::Network(change) => state.members.after(*change),
@@ -111,6 +114,17 @@ fn check_network(
     };
     let check = |after| check_closing(asked, (&after, &state.sets), state.members.private, force);
     after.map_or(Ok(None), check)
+}
+
+/// On an open network, only a deposit or a fee keeps an account from filling every node's disk.
+fn refuse_free_storage(state: &ChangeState) -> Result {
+    if state.parameters.entry_deposit.0 > 0 || state.fees.per_kib.0 > 0 {
+        return Ok(());
+    }
+    let message = "storage is free on this chain, so on an open network any account could fill the disks of all nodes";
+    Err(Failure::new(Exit::Refused, "free_storage", message).help(
+        "first approve a deposit with `tintype tx parameter entry_deposit 1 --raw`, or add --force",
+    ))
 }
 
 /// The answers of another chain do not verify, and the sender says why.
@@ -134,7 +148,7 @@ fn change(
         }
         (TxCommand::Validator(command), None) => Change::Validator(command.change_offline(typed)?),
         (TxCommand::Parameter(parameter), state) => {
-            Change::Parameters(parameter.change(state.map(|state| &state.parameters))?)
+            Change::Parameters(parameter.change(state.map(|state| &state.parameters), typed)?)
         }
         (TxCommand::Fees(fees), state) => {
             Change::Fees(fees.change(state.map(|state| &state.fees), typed)?)

@@ -12,7 +12,7 @@ pub struct TxArgs {
     #[command(flatten)]
     pub send: SendArgs,
     /// Change the validators even if the running ones would lack a quorum, approve a protocol
-    /// version that a validator does not support, or start a list that the balance does not cover
+    /// version that a validator does not support, open a network whose storage is free, or start a list that the balance does not cover
     #[arg(long, global = true)]
     pub force: bool,
     #[command(subcommand)]
@@ -26,9 +26,9 @@ pub enum TxCommand {
         /// Sender: the name or address of a key
         #[arg(id = "payer", value_name = "FROM")]
         from: String,
-        /// Recipient: a name or an address
+        /// Recipient: a name, an address, or program:NAME
         to: String,
-        /// Amount to transfer: 1250, 12.50EUR on a chain with that unit, or `all` for what the fee and deposits leave of the balance
+        /// Amount to transfer: 1250, or 12.50EUR on a chain with that unit, or `all` for what the fee and deposits leave of the balance
         #[arg(allow_negative_numbers = true)]
         amount: TransferAmount,
         /// What the payment is for. Everybody who can read the chain sees it

@@ -30,12 +30,12 @@ impl FeesArgs {
     pub fn change(&self, in_force: Option<&Fees>, typed: &mut TypedIdentities<'_>) -> Result<Fees> {
         let collector = self.collector.as_ref().map(|name| typed.address(name));
         let collector = collector.transpose()?.or(in_force.map(|f| f.collector));
-        let price = |given: &TypedAmount| match typed.names.amount(given)? {
+        let mut price = |given: &TypedAmount| match typed.amount(given)? {
             price @ Amount(..=PRICE_MAX) => Ok(price),
             _ => Err(Failure::usage(format!("the highest price is {PRICE_MAX}"))),
         };
         let [per_kib, for_fuel] = [&self.per_kib, &self.per_million_fuel]
-            .map(|given| given.as_ref().map(price).transpose());
+            .map(|given| given.as_ref().map(&mut price).transpose());
         let per_kib = per_kib?.or(in_force.map(|f| f.per_kib));
         let for_fuel = for_fuel?.or(in_force.map(|f| f.per_million_fuel));
         let (Some(per_kib), Some(per_million_fuel), Some(collector)) =

@@ -34,7 +34,7 @@ fn operation(typed: &mut TypedIdentities<'_>, command: &TxCommand) -> Result<Opt
         TxCommand::Transfer { to, amount, .. } => Operation::Transfer {
             to: typed.address(to)?,
             amount: Amount(match amount {
-                TransferAmount::Exactly(amount) => typed.names.amount(amount)?.0,
+                TransferAmount::Exactly(amount) => typed.amount(amount)?.0,
                 // The caller sets it, once it knows the signer.
                 TransferAmount::All => 0,
             }),

@@ -3,35 +3,56 @@
 //! Validators approve a complete set of parameters. So the change is the set in force with the
 //! given values.
 
-use crate::failure::{Failure, Result};
+use crate::{
+    failure::{Failure, Result},
+    governance::changes::AMOUNT_PARAMETER,
+    names::{amounts::TypedAmount, typed::TypedIdentities},
+};
 use clap::Args;
-use ledger::{genesis::Parameters, text::parse_number};
+use ledger::{
+    genesis::Parameters,
+    text::{parse_number, secrets::concealed},
+    units::Amount,
+};
 use std::collections::BTreeMap;
 
 #[derive(Debug, Args)]
 pub struct ParameterArgs {
     /// Name of the parameter as in genesis.json, such as snapshot_interval
     name: String,
-    /// New value
-    value: u64,
+    /// New value. That of entry_deposit is an amount, such as 0.01EUR
+    #[arg(allow_negative_numbers = true)]
+    value: String,
     /// Further names and values, to change together
     #[arg(value_name = "NAME VALUE")]
     more: Vec<String>,
 }
 
 impl ParameterArgs {
-    /// The values by name. Finds typing errors without a node.
-    pub fn values(&self) -> Result<BTreeMap<&str, u64>> {
-        let mut values = BTreeMap::from([(self.name.as_str(), self.value)]);
-        for pair in self.more.chunks(2) {
-            let [name, value] = pair else {
+    /// Finds typing errors without a node.
+    pub fn check(&self) -> Result {
+        self.values(&mut |_| Ok(Amount(0))).map(drop)
+    }
+
+    fn values(
+        &self,
+        amount: &mut dyn FnMut(&TypedAmount) -> Result<Amount>,
+    ) -> Result<BTreeMap<&str, u64>> {
+        let words = Vec::from_iter([&self.name, &self.value].into_iter().chain(&self.more));
+        let mut values = BTreeMap::new();
+        for pair in words.chunks(2) {
+            let &[name, text] = pair else {
                 return Err(Failure::usage("the last parameter has no value"));
             };
-            let invalid = |why| Failure::usage(format!("invalid value of {name}: {why}"));
-            if values
-                .insert(name, parse_number(value).map_err(invalid)?)
-                .is_some()
-            {
+            let invalid = |why: String| {
+                Failure::usage(format!("invalid value of {}: {why}", concealed(name)))
+            };
+            let value = if name == AMOUNT_PARAMETER {
+                amount(&text.parse().map_err(invalid)?)?.0
+            } else {
+                parse_number(text).map_err(|why| invalid(why.to_string()))?
+            };
+            if values.insert(name.as_str(), value).is_some() {
                 return Err(Failure::usage(format!("{name} is given twice")));
             }
         }
@@ -45,8 +66,12 @@ impl ParameterArgs {
     ///
     /// # Errors
     /// `usage` for an unknown parameter or a value out of range.
-    pub fn change(&self, in_force: Option<&Parameters>) -> Result<Parameters> {
-        let values = self.values()?;
+    pub fn change(
+        &self,
+        in_force: Option<&Parameters>,
+        typed: &mut TypedIdentities<'_>,
+    ) -> Result<Parameters> {
+        let values = self.values(&mut |amount| typed.amount(amount))?;
         let wanted = match in_force {
             Some(before) => values
                 .into_iter()
@@ -86,8 +111,9 @@ mod tests {
         let change = |more: &str, in_force: Option<&Parameters>| {
             let more = more.split(' ').map(str::to_owned).collect();
             let name = "block_bytes_max".to_owned();
-            let value = 2048;
-            ParameterArgs { name, value, more }.change(in_force)
+            let value = "2048".to_owned();
+            let names = crate::names::Names::of("/nowhere".as_ref());
+            ParameterArgs { name, value, more }.change(in_force, &mut TypedIdentities::new(&names))
         };
         let before = Parameters::default();
         let smaller = "transaction_bytes_max 1,024";

@@ -7,6 +7,7 @@ use crate::{
     governance::{
         approvals::{no_validator_key, not_a_validator},
         support::check_support,
+        switch::first_block_of,
         upgrade::{ask, best_informed, has_approved, power_of, tally, unsupported},
     },
     names::Names,
@@ -17,7 +18,7 @@ use crate::{
 use client::{
     Client,
     api::{Upgrade, UpgradeValidator},
-    light_block, paths,
+    paths,
 };
 use ledger::{
     codec,
@@ -30,7 +31,11 @@ use ledger::{
     upgrade::approval,
 };
 use serde::Serialize;
-use std::time::{Duration, Instant};
+use serde_json::json;
+use std::{
+    ops::Range,
+    time::{Duration, Instant},
+};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long to wait for a node that has just started to connect, or for one to get a block.
@@ -234,7 +239,7 @@ fn send(
         std::thread::sleep(POLL_INTERVAL);
         now = ask(client)?;
     }
-    let height = first_block_of(client, version, before.height, now.height)?;
+    let height = proven_switch(context, version, &(before.height..now.height), deadline)?;
     wait_for_local_nodes(context, version)?;
     // A node drops the approvals at the switch.
     let signers = approvals.iter().map(|a| a.transaction.sender.address());
@@ -272,25 +277,32 @@ fn warn_if_outlasted(
     }
 }
 
-/// Bisects between a height of an older version and one of this version.
-fn first_block_of(
-    client: &Client,
+/// Asks all nodes until one proves the switch that a node has reported.
+fn proven_switch(
+    context: &Context,
     version: u32,
-    mut old: Height,
-    mut new: Height,
+    heights: &Range<Height>,
+    deadline: Instant,
 ) -> Result<Height> {
-    while old.next() < new {
-        let middle = Height(old.0.midpoint(new.0));
-        match light_block(client, &middle.to_string())?
-            .header
-            .protocol_version
-            < version
-        {
-            true => old = middle,
-            false => new = middle,
+    let mut why = Failure::unreachable("no node is running");
+    loop {
+        for client in context.clients()? {
+            let client = client.within(SETTLE_TIMEOUT);
+            match first_block_of(context, &client, version, heights.clone()) {
+                Ok(height) => return Ok(height),
+                Err(failure) => why = failure,
+            }
         }
+        if Instant::now() >= deadline {
+            let message = format!(
+                "timed out: a node reports protocol {version}, but none has proven it: {why}"
+            );
+            return Err(Failure::failed("timeout", message)
+                .help("run the command again with another --node; an approval counts only once")
+                .with_details(&json!({"status": "unknown", "protocol": version})));
+        }
+        std::thread::sleep(POLL_INTERVAL);
     }
-    Ok(new)
 }
 
 /// Lets the other nodes of a testnet get the block, since the next command may ask any of them.

@@ -14,6 +14,9 @@ use ledger::{
 };
 use serde_json::{Map, Value, json};
 
+/// The one parameter whose value is an amount.
+pub const AMOUNT_PARAMETER: &str = "entry_deposit";
+
 /// Something that validators with more than 2/3 of the voting power must approve.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Change {
@@ -96,14 +99,20 @@ impl Change {
                 let fuel = fees.per_million_fuel;
                 let prices = format!("--per-kib {bytes} --per-million-fuel {fuel}");
                 return format!(
-                    "tintype tx fees {prices} --collector {}",
+                    "tintype tx fees {prices} --collector {} --raw",
                     fees.collector.to_bech32()
                 );
             }
             Self::Parameters(new) => {
-                let pairs = differences(in_force, new).into_iter();
+                let changed = differences(in_force, new);
+                let raw = if changed.contains_key(AMOUNT_PARAMETER) {
+                    " --raw"
+                } else {
+                    ""
+                };
+                let pairs = changed.into_iter();
                 let pairs: String = pairs.map(|(name, n)| format!(" {name} {n}")).collect();
-                return format!("tintype tx parameter{pairs}");
+                return format!("tintype tx parameter{pairs}{raw}");
             }
         };
         let key = change.public_key.to_bech32();

@@ -1,20 +1,21 @@
 //! Reads the validators, their names, the parameters and the open changes at one height.
 //!
-//! All of it is proven against one state root, which the genesis in the folder verifies. So no node
-//! can make an operator sign for another key or other parameters than those meant. Without a
-//! genesis, the root and the names of the first validators are the node's word.
+//! All of it is proven against one state root, which the chain's genesis verifies. So no node can
+//! make an operator sign for another key or other parameters than those meant, or report a change
+//! that was not made.
 
 use super::Change;
 use crate::{
     failure::{Exit, Failure, Result},
+    governance::trust::{checker_for, genesis_for},
     names::Names,
-    nodes::{context::Context, proofs::proof_checker, running_client},
+    nodes::context::Context,
     testnet::Testnet,
 };
 use client::{Client, ProofChecker, api, get_entries, paths, query};
 use ledger::{
     fees::Fees,
-    genesis::Parameters,
+    genesis::{Genesis, Parameters},
     hash::Address,
     members::NetworkChange,
     protocol::{NEEDS_PROTOCOL_11, NEWEST, Rules},
@@ -56,14 +57,17 @@ pub struct OpenChange {
 }
 
 impl ChangeState {
-    /// Reads the state at a height, or the latest one. The operator's own node is believed if it
-    /// lacks the headers that lead from the genesis, as after it has joined from a trusted block.
+    /// Reads the state at a height, or the latest one.
     pub fn of(context: &Context, client: &Client, height: Option<Height>) -> Result<Self> {
-        let members = context.members().unwrap_or_default();
-        let mut own = members.iter().filter_map(running_client);
-        let is_own = own.any(|own| own.url() == client.url());
-        let checker = proof_checker(&context.dir, client)?.allow_unverified(is_own);
-        Self::checked(context, client, &checker, height.map(|height| height.0))
+        let genesis = genesis_for(context, client)?;
+        let checker = checker_for(context, client, genesis.clone());
+        Self::read(
+            context,
+            client,
+            &checker,
+            Some(&genesis),
+            height.map(|height| height.0),
+        )
     }
 
     pub fn checked(
@@ -72,16 +76,27 @@ impl ChangeState {
         checker: &ProofChecker<'_>,
         height: Option<u64>,
     ) -> Result<Self> {
+        let genesis = Testnet::at(&context.dir).genesis().ok();
+        Self::read(context, client, checker, genesis.as_ref(), height)
+    }
+
+    fn read(
+        context: &Context,
+        client: &Client,
+        checker: &ProofChecker<'_>,
+        genesis: Option<&Genesis>,
+        height: Option<u64>,
+    ) -> Result<Self> {
         let path = paths::VALIDATORS.to_owned() + &query(height, &["proof=true"]);
         let (answer, verified) = checker.get_verified::<api::Validators>(&path, &())?;
         let proof = &answer.state_proof;
         let records = Records::of(checker, client, proof)?;
-        let validator_names = records.names(context, checker, &answer)?;
-        let genesis = || Some(Testnet::at(&context.dir).genesis().ok()?.protocol_version);
+        let validator_names = records.names(genesis, checker, &answer)?;
+        let first_protocol = genesis.map(|genesis| genesis.protocol_version);
         let protocol = proof.header.as_ref().map(|header| header.protocol_version);
         let mut state = Self {
             verified,
-            protocol: protocol.or_else(genesis).unwrap_or(NEWEST),
+            protocol: protocol.or(first_protocol).unwrap_or(NEWEST),
             sets: only_entry(checker, client, proof)?,
             parameters: only_entry(checker, client, proof)?,
             fees: records.get(checker, &())?,
@@ -254,7 +269,8 @@ pub fn validator_names(
     checker: &ProofChecker<'_>,
     answer: &api::Validators,
 ) -> Result<ValidatorNames> {
-    Records::of(checker, client, &answer.state_proof)?.names(context, checker, answer)
+    let genesis = Testnet::at(&context.dir).genesis().ok();
+    Records::of(checker, client, &answer.state_proof)?.names(genesis.as_ref(), checker, answer)
 }
 
 /// The validators of the latest block and the next two. They are the node's word.
@@ -301,16 +317,16 @@ impl Records {
 
     fn names(
         &self,
-        context: &Context,
+        genesis: Option<&Genesis>,
         checker: &ProofChecker<'_>,
         answer: &api::Validators,
     ) -> Result<ValidatorNames> {
         let listed = || answer.validators.iter();
-        let first = match Testnet::at(&context.dir).genesis() {
-            Ok(genesis) => ValidatorNames::of_genesis(&genesis),
+        let first = match genesis {
+            Some(genesis) => ValidatorNames::of_genesis(genesis),
             // An answer that is called verified must have no name on the node's word.
-            Err(_) if checker.has_trust() => ValidatorNames::default(),
-            Err(_) => listed()
+            None if checker.has_trust() => ValidatorNames::default(),
+            None => listed()
                 .filter_map(|v| Some((v.address, v.name.clone()?)))
                 .collect(),
         };

@@ -1,16 +1,23 @@
 //! Compares operations with the chain before they are signed: which accounts they create, whether
-//! bare hex is something else, and whether the chain would stop.
+//! bare hex is unknown or something else, whether an amount needs its unit, and whether the chain
+//! would stop.
 //!
 //! The node's answers are not verified. A node that lies can only keep a slip from being noticed.
 
+mod consent;
 mod quorum;
+
+pub use consent::{Consent, without_node};
 
 use crate::{
     failure::{Exit, Failure, Result},
-    names::typed::{TypedIdentities, is_address, is_public_key, is_secret},
+    names::{
+        amounts::refuse_bare_amount,
+        typed::{TypedIdentities, is_address, is_public_key, is_secret, unknown_hex},
+    },
     nodes::context::Context,
 };
-use client::{Client, api, paths};
+use client::{Client, ProofChecker, api, get_unit, paths};
 use ledger::{
     hash::{Address, ChainId, Hash},
     keys::{PublicKey, SecretKey},
@@ -20,18 +27,6 @@ use ledger::{
     untrusted::Untrusted,
 };
 use serde::Serialize;
-use std::time::{Duration, Instant};
-
-/// What the user has allowed beforehand.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Consent {
-    /// To use hex that nothing confirms, without a question.
-    pub yes: bool,
-    /// To use hex that neither the chain nor a local key knows.
-    pub new_address: bool,
-    /// To change the validators although the chain may stop.
-    pub force: bool,
-}
 
 pub struct Review<'a> {
     pub context: &'a Context,
@@ -44,10 +39,8 @@ pub struct Review<'a> {
 #[derive(Debug, Default)]
 pub struct Findings {
     pub new_accounts: Vec<Address>,
-    /// How long the user took to answer. It does not count towards a timeout.
-    pub thinking: Duration,
-    /// Whether a new account or validator was typed as bare hex.
-    has_unchecked: bool,
+    /// The first address or key that was typed as hex, and that the chain does not know either.
+    unknown_hex: Option<[u8; 32]>,
 }
 
 impl Findings {
@@ -67,9 +60,9 @@ impl Findings {
 }
 
 impl Review<'_> {
-    /// Says which accounts the operations create, and asks a person at a terminal about bare hex.
+    /// Says which accounts the operations create, and refuses what needs the user's consent.
     pub fn run(&self, operations: &[Operation]) -> Result<Findings> {
-        let mut findings = self.inspect(operations)?;
+        let findings = self.inspect(operations)?;
         if operations.len() > 1 && !findings.new_accounts.is_empty() {
             self.refuse_excess(operations)?;
         }
@@ -85,15 +78,11 @@ impl Review<'_> {
                 .out
                 .note(&format!("this creates the account {address}{name}"));
         }
-        if findings.has_unchecked && !self.consent.yes {
-            let asked_at = Instant::now();
-            confirm_hex(self.context)?;
-            findings.thinking = asked_at.elapsed();
-        }
         Ok(findings)
     }
 
     fn inspect(&self, operations: &[Operation]) -> Result<Findings> {
+        self.check_bare_amount()?;
         self.refuse_replaced_keys()?;
         let mut findings = Findings::default();
         let mut changes = Vec::new();
@@ -106,6 +95,9 @@ impl Review<'_> {
                 changes.push((change.public_key.address(), change.power));
             }
         }
+        if let Some(bytes) = findings.unknown_hex.filter(|_| !self.consent.new_address) {
+            return Err(unknown_hex(&bytes));
+        }
         if !changes.is_empty() && !self.consent.force {
             quorum::check(self, &changes)?;
         }
@@ -113,22 +105,40 @@ impl Review<'_> {
     }
 
     fn inspect_field(&self, value: FieldValue<'_>, findings: &mut Findings) -> Result {
+        let is_unchecked = |address: &Address| self.typed.is_unchecked(&address.0);
         match value {
             FieldValue::Recipient(to)
                 if !findings.new_accounts.contains(&to) && self.is_new_address(&to)? =>
             {
                 findings.new_accounts.push(to);
-                findings.has_unchecked |= self.typed.is_unchecked(&to.0);
-            }
-            FieldValue::Writers(writers) => {
-                for writer in writers.iter().filter(|w| self.typed.is_unchecked(&w.0)) {
-                    findings.has_unchecked |= self.is_new_address(writer)?;
+                if is_unchecked(&to) {
+                    findings.unknown_hex.get_or_insert(to.0);
                 }
             }
-            FieldValue::NewKey(key) => findings.has_unchecked |= self.is_unconfirmed_key(&key)?,
+            FieldValue::Account(account)
+                if is_unchecked(&account) && self.is_new_address(&account)? =>
+            {
+                findings.unknown_hex.get_or_insert(account.0);
+            }
+            FieldValue::Writers(writers) => {
+                for writer in writers {
+                    self.inspect_field(FieldValue::Account(*writer), findings)?;
+                }
+            }
+            FieldValue::NewKey(key) if self.is_unconfirmed_key(&key)? => {
+                findings.unknown_hex.get_or_insert(key.0);
+            }
             _ => {}
         }
         Ok(())
+    }
+
+    fn check_bare_amount(&self) -> Result {
+        let Some(amount) = self.typed.bare_amount().filter(|_| !self.consent.raw) else {
+            return Ok(());
+        };
+        let unit = get_unit(&ProofChecker::for_hints(self.client), None)?;
+        unit.map_or(Ok(()), |unit| refuse_bare_amount(amount, &unit))
     }
 
     /// Refuses a batch that exceeds the chain's limits, as the node would after the notes about
@@ -219,7 +229,9 @@ impl Review<'_> {
             return Err(is_address("an account or a node"));
         }
         self.refuse_hash(Hash(key.0))?;
-        Ok(!connected.contains(&key.address()))
+        let is_member = |answer: api::Members| answer.members.contains(key);
+        Ok(!connected.contains(&key.address())
+            && !self.get(api::paths::MEMBERS).is_ok_and(is_member))
     }
 
     /// Must come first, since the other checks send the bytes to the node.
@@ -257,16 +269,5 @@ impl Review<'_> {
 
     fn get<T: serde::de::DeserializeOwned>(&self, path: &str) -> Result<T> {
         Ok(self.client.get(path)?)
-    }
-}
-
-/// Asks a person at a terminal whether to use hex that nothing confirms.
-pub fn confirm_hex(context: &Context) -> Result {
-    let question = "Hex has no checksum, and nothing here confirms it. One wrong digit gives an address or key that nobody has. Continue?";
-    if context.out.confirm(question) {
-        Ok(())
-    } else {
-        Err(Failure::failed("cancelled", "nothing was signed")
-            .help("use the form that begins with tt1 or ttpub1, or add --yes"))
     }
 }

@@ -5,7 +5,7 @@ use crate::{
     testnet::ports::{self, Ports},
 };
 use ledger::genesis::{Generated, Parameters};
-use ledger::{keys::PublicKey, state::State};
+use ledger::{keys::PublicKey, state::State, units::Amount};
 use std::collections::BTreeSet;
 
 pub const VALIDATORS: usize = 4;
@@ -28,6 +28,8 @@ pub struct Plan {
     pub entries: Option<u64>,
     /// Whether only validators and members may connect.
     pub private: bool,
+    /// Whether the validators will set a unit.
+    pub has_unit: bool,
     /// The protocol version of the genesis.
     pub protocol: Option<u32>,
     /// The first port to use.
@@ -75,6 +77,10 @@ impl Plan {
         let mut parameters = Parameters::default();
         if let Some(interval) = self.snapshot_interval {
             parameters.snapshot_interval = interval;
+        }
+        // With a deposit for its reference, an account could not pay all that it has.
+        if self.private || self.has_unit {
+            parameters.entry_deposit = Amount(0);
         }
         parameters
             .check()

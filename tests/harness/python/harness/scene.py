@@ -45,8 +45,8 @@ class Network:
             self.keys[node] = SecretKey.load(program.folder / node / "key")
             program.configure(node, "keep = 3", "keep = 100")
             hurry(program, node)
-        validators = " ".join(f"{node}={self.keys[node].public_key}" for node in powers if powers[node])
-        accounts = " ".join(f"--account of-{name}={key.address}=1000000" for name, key in self.keys.items())
+        validators = " ".join(f"{node}={self.keys[node].public_key_bech32}" for node in powers if powers[node])
+        accounts = " ".join(f"--account of-{name}={key.address_bech32}=1000000" for name, key in self.keys.items())
         program(f"genesis {validators} {accounts} --out {self.genesis}")
         genesis = program.read(self.genesis)
         genesis["parameters"] |= {"snapshot_interval": LAST_VALID} | parameters

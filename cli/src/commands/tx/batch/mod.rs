@@ -88,12 +88,12 @@ fn parse_operations(
     };
     numbered.sort_by_key(|(_, fields)| names_account(fields));
     let read = |(number, mut fields): (usize, Fields)| {
-        let amount = fields
-            .given
-            .get("amount")
-            .and_then(|given| given.as_str()?.parse().ok());
+        // An integer of JSON, also in quotes, is what the ledger stores.
+        let text = fields.given.get("amount").and_then(Value::as_str);
+        let text = text.filter(|text| !text.bytes().all(|byte| byte.is_ascii_digit()));
+        let amount = text.and_then(|text| text.parse().ok());
         if let Some(amount) = amount {
-            fields.given["amount"] = typed.names.amount(&amount)?.0.into();
+            fields.given["amount"] = typed.amount(&amount)?.0.into();
         }
         Ok((number, operation(number, fields, folder, typed)?))
     };

@@ -1,0 +1,211 @@
+"""A wrong digit, a forgotten unit or an unset variable signs nothing, and the advice of each refusal works."""
+
+import json
+import re
+
+from harness.program import BURNER, fetch
+from harness.proxy import proxy
+from harness.scene import Scene
+from tintype import SecretKey
+
+OFFLINE = "--sign-only --nonce 0 --last-valid 9999"
+
+
+class Refusals(Scene):
+    def refusal(self, line, code, exit_code=2):
+        error = self.program(line, exit_code)["error"]
+        self.assertEqual(error["code"], code, f"{line}: {error}")
+        return error
+
+    def balance(self, account):
+        return self.program(f"query account {account}")["balance"]
+
+    def parameters(self, testnet="testnet"):
+        return self.program.read(f"{testnet}/genesis.json")["parameters"]
+
+
+class WithoutUnit(Refusals):
+    @classmethod
+    def prepare(cls):
+        cls.program.start_testnet("--validators 1")
+        (cls.program.folder / "burner.wasm").write_bytes(BURNER)
+        cls.program("program deploy erin burner.wasm")
+        cls.program("tx space create notes")
+
+    def test_nothing_is_given_to_unknown_hex(self):
+        program, key = self.program, SecretKey.create()
+        program("keys add spare")
+        program("init --dir solo")
+        nonce = program("query account alice")["nonce"]
+        for line in (
+            "tx transfer alice {address} 5 --yes",
+            "tx transfer alice {address} 5 --dry-run",
+            "tx transfer alice {address} 5 --sign-only",
+            f"tx transfer alice {{address}} 5 --raw --yes {OFFLINE}",
+            "tx batch batch.json --yes",
+            "tx space create more --writer {address}",
+            "tx space writers notes --writer {address}",
+            "tx space owner notes {address}",
+            "program owner erin {address}",
+            "tx fees --collector {address}",
+            "tx fees --per-kib 1 --collector {address}",
+            "tx key replace {key}",
+            "tx validator add {key} --force",
+            f"tx validator add {{key}} --power 1 --from node0 {OFFLINE}",
+            "tx member add {key}",
+            "testnet fund {address} 5 --yes",
+            "keys account spare {address}",
+            "genesis paris={key} --yes",
+            "genesis solo --account a={address}=1",
+            "genesis solo --private --member {key}",
+            "genesis solo --accounts-file accounts.csv",
+            "testnet --dir other --accounts-file accounts.csv --detach",
+            "restore testnet/node0 --label again --validator paris={key} --dry-run",
+        ):
+            program.write("batch.json", [{"kind": "transfer", "to": key.address, "amount": 5}])
+            (program.folder / "accounts.csv").write_text(f"address,balance\n{key.address},5\n")
+            error = self.refusal(line.format(address=key.address, key=key.public_key), "new_address")
+            # A checksum over a wrong digit would make it look right.
+            self.assertNotRegex(str(error), r"tt(pub)?1\w")
+        self.assertEqual(program("query account alice")["nonce"], nonce)
+
+    def test_the_text_form_the_option_and_the_chain_confirm_an_address(self):
+        program = self.program
+        made, key = program("keys add far --dir elsewhere"), SecretKey.create()
+        self.assertEqual(program(f"tx transfer alice {made['address_text']} 5")["new_accounts"], [made["address"]])
+        program(f"tx transfer alice {made['address']} 5")
+        program(f"tx transfer alice {key.address} 7 --new-address")
+        self.assertEqual([self.balance(made["address"]), self.balance(key.address)], [10, 7])
+        node = program("init --dir joining")
+        program(f"tx member add {node['public_key_text']}")
+        self.assertEqual(program("query members")["members"], [node["public_key"]])
+        program(f"tx validator remove {key.public_key} --from node0 {OFFLINE}")
+
+    def test_a_program_is_paid_only_by_its_prefix(self):
+        self.program.write("erin.json", [{"kind": "transfer", "to": "erin", "amount": 900}])
+        for line in ("testnet fund erin 900", "tx batch erin.json", "tx space owner notes erin"):
+            self.refusal(line, "not_found", 3)
+        advice = self.refusal("tx transfer alice erin 900", "not_found", 3)["help"].split()[-1]
+        self.refusal("tx transfer alice program:nobody 900", "not_found", 3)
+        self.refusal(f"tx transfer alice program:erin 900 --raw {OFFLINE}", "usage")
+        self.program(f"tx transfer alice {advice} 900")
+        self.assertEqual([self.balance("program:erin"), self.balance("erin")], [900, 900])
+
+    def test_a_reference_from_an_unset_variable_is_an_error(self):
+        before = self.balance("bob")
+        payment = {"kind": "transfer", "to": "bob", "amount": 5}
+        for options in ("--reference ''", "--reference=", "--reference", "--reference --yes", "--reference --memo m"):
+            self.refusal(f"tx transfer alice bob 5 {options}", "usage")
+        self.refusal("tx transfer --reference alice bob 5", "usage")
+        for text in (None, ""):
+            self.program.write("unset.json", [payment, {"kind": "reference", "text": text}])
+            self.refusal("tx batch unset.json", "usage")
+        self.assertEqual(self.balance("bob"), before)
+
+    def test_an_open_chain_without_a_unit_has_deposits(self):
+        self.assertEqual(self.parameters()["entry_deposit"], 1)
+
+
+class WithUnit(Refusals):
+    @classmethod
+    def prepare(cls):
+        options = f"--validators 1 --unit EUR --decimals 2 --base-port {cls.program.reserve_ports()}"
+        cls.welcome = cls.program.execute(f"testnet --detach {options}").stderr.decode()
+        (cls.program.folder / "burner.wasm").write_bytes(BURNER)
+        cls.program("program deploy burner burner.wasm")
+
+    def test_a_bare_amount_is_refused_by_every_command(self):
+        self.program.write("grouped.json", [{"kind": "transfer", "to": "bob", "amount": "1,500"}])
+        for line in (
+            "tx transfer alice bob 50 --yes",
+            "tx transfer alice bob 50 --sign-only",
+            f"tx transfer alice bob 50 {OFFLINE}",
+            f"tx transfer alice bob 50EUR {OFFLINE}",
+            f"program call burner burn --amount 50 {OFFLINE}",
+            "tx batch grouped.json",
+            "testnet fund bob 50",
+            "program call burner burn --amount 50",
+            "tx fees --per-kib 50 --collector dave",
+            "tx parameter entry_deposit 50",
+            "tx parameter operations_max 32 entry_deposit 50",
+        ):
+            self.assertIn("--raw", self.refusal(line, "usage")["help"], line)
+
+    def test_each_way_to_say_what_is_meant_pays_that(self):
+        program = self.program
+        euros, cents = re.findall(r"[\d.]+EUR", self.refusal("tx transfer alice carol 50", "usage")["help"])
+        program.write("cents.json", [{"kind": "transfer", "to": "carol", "amount": one} for one in (50, "7", "1EUR")])
+        program.write("signed.json", program(f"tx transfer dave carol 50 --raw {OFFLINE}"))
+        for line, paid in (
+            (f"tx transfer alice carol {euros}", 5000),
+            (f"tx transfer alice carol {cents}", 50),
+            ("tx transfer alice carol 50 --raw", 50),
+            ("tx transfer alice carol 0", 0),
+            ("testnet fund carol 50 --raw", 50),
+            ("tx batch cents.json", 157),
+            ("tx send signed.json", 50),
+        ):
+            before = self.balance("carol")
+            program(line)
+            self.assertEqual(self.balance("carol") - before, paid, line)
+        deposit = program("tx parameter entry_deposit 0.02EUR --dry-run")["approval"]
+        self.assertTrue(deposit["quorum"])
+
+    def test_the_first_advice_of_a_testnet_works(self):
+        [line] = re.findall(r"make a payment: tintype (.+)", self.welcome)
+        self.assertEqual(self.program(line)["status"], "committed")
+
+    def test_a_whole_balance_is_paid_under_a_reference(self):
+        self.program("keys add customer")
+        self.program("testnet fund customer 12.50EUR")
+        self.program("tx transfer customer bob 12.50EUR --reference OUT-1")
+        self.assertEqual(self.balance("customer"), 0)
+
+    def test_the_balances_of_a_genesis_name_its_unit(self):
+        program, address = self.program, SecretKey.create().address_bech32
+        line = f"genesis v={SecretKey.create().public_key_bech32} --unit EUR --decimals 2 --out made.json"
+        (program.folder / "bare.csv").write_text(f"address,balance\n{address},50\n")
+        for options, balance in (
+            (f"--account a={address}=50EUR", 5000),
+            (f"--account a={address}=50 --raw", 50),
+            ("--accounts-file bare.csv --raw", 50),
+        ):
+            program(f"{line} {options}")
+            self.assertEqual(program.read("made.json")["accounts"][0]["balance"], balance)
+            (program.folder / "made.json").unlink()
+        self.refusal(f"{line} --account a={address}=50", "usage")
+        self.assertIn("--raw", program.run(f"{line} --accounts-file bare.csv")[1]["error"]["help"])
+
+
+class Governance(Refusals):
+    def test_a_private_chain_has_no_deposits_and_opens_once_it_has(self):
+        program = self.program
+        program(f"genesis v={SecretKey.create().public_key_bech32} --private --out private.json")
+        self.assertEqual(program.read("private.json")["parameters"]["entry_deposit"], 0)
+        program.start_testnet("--validators 1 --private --unit EUR --decimals 2")
+        self.addCleanup(program, "testnet down")
+        self.assertEqual(self.parameters()["entry_deposit"], 0)
+        program.write("open.json", program("tx network open --force --sign-only --from node0"))
+        self.refusal("tx send open.json", "free_storage", 3)
+        [advice] = re.findall("`tintype (.+)`", self.refusal("tx network open", "free_storage", 3)["help"])
+        program(advice)
+        program("tx network open")
+        self.assertFalse(program("query members")["private"])
+
+    def test_an_upgrade_is_committed_only_if_a_header_shows_it(self):
+        program = self.program
+        program.start_testnet("--validators 1 --protocol 10 --dir old")
+        self.addCleanup(program, "testnet down --dir old")
+        node, claims = program.url("old/node0"), []
+
+        def claim_the_switch(path, body):
+            if path == "/v1/upgrade" and body:
+                claims.append(json.dumps(fetch(node + path) | {"protocol": 11}).encode())
+            return (200, claims[0]) if path == "/v1/upgrade" and claims else None
+
+        with proxy(node, claim_the_switch) as url:
+            answer = program(f"tx upgrade 11 --timeout 2 --dir old --node {url}", 1)
+        self.assertEqual((answer["status"], answer["error"]["code"]), ("unknown", "timeout"))
+        height = program("tx upgrade 11 --dir old")["height"]
+        headers = [fetch(f"{node}/v1/light/{one}")["header"] for one in (height - 1, height)]
+        self.assertEqual([header["protocol_version"] for header in headers], [10, 11])
