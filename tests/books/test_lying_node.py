@@ -36,7 +36,8 @@ class LyingNode(Books):
             self.program(f"keys add {name}")
         rows = [(self.address_of(f"{label}-to"), amount, f"{label} {amount}") for amount in (1000, 2000)]
         file = self.save(f"{label}.csv", rows, f"to,amount,{column}")
-        line = f"tx pay {file} --label {label} --key testnet/keys/{label} --new-address"
+        line = f"tx pay {file} --label {label} --key testnet/keys/{label}"
+        self.program(f"testnet fund {label}-to 1")
         self.program(f"testnet fund {label} 1020")
         self.assert_has(self.program(f"{line} --force", 3), done=1, failed=1)
         self.program(f"testnet fund {label} 10000")
@@ -68,7 +69,7 @@ class LyingNode(Books):
                     self.assertIn(code, (1, 5), report)
                     self.assertEqual([row["status"] for row in report["results"]], ["already_done", "unknown"])
             self.assert_has(self.program(line), done=1, already_done=1)
-            self.assertEqual(self.balance(f"withheld-{column}-to"), 3000)
+            self.assertEqual(self.balance(f"withheld-{column}-to"), 3001)
 
     def test_a_row_that_is_called_refused_is_paid_once_and_reported(self) -> None:
         def lie(_: str, body: bytes | None) -> Reply:
@@ -82,7 +83,7 @@ class LyingNode(Books):
 
         for column in ("memo", "reference"):
             code, report = self.through(lie, self.begin(f"refused-{column}", column))
-            self.assertEqual((code, report["done"], self.balance(f"refused-{column}-to")), (0, 1, 3000), report)
+            self.assertEqual((code, report["done"], self.balance(f"refused-{column}-to")), (0, 1, 3001), report)
 
     def test_a_failure_in_a_block_is_traced_to_its_row(self) -> None:
         program = self.program

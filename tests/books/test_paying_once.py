@@ -83,6 +83,13 @@ class References(Payer):
         self.assert_has(self.pay(text, f"--label repeated {MEMO}"), done=2)
         self.assertIn("empty", self.refusal("to,amount,reference\nbob,1,", f"--label empty {NAMED}", "invalid_file", 1))
 
+    def test_a_number_that_a_spreadsheet_has_reformatted_is_no_reference(self) -> None:
+        for value in ("1001.0", "1.23457E+11"):
+            text = f"to,amount,reference\nbob,1000,{value}"
+            self.assertIn(NAMED, self.refusal(text, "--label mangled", "invalid_file", 1))
+        self.assert_has(self.pay(text, f"--label mangled {NAMED}"), done=1)
+        self.assert_has(self.pay(text, "--label mangled"), already_done=1)
+
     def test_lists_with_the_same_references_race(self) -> None:
         to = self.account("race")
         file = self.save("race.csv", [(to, 1, f"R{row}") for row in range(150)], "to,amount,reference")

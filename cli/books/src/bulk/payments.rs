@@ -132,7 +132,7 @@ impl PaymentRules<'_> {
         let mut list = self.read_with(file, &texts, &is_used, &mut |row, digest| {
             self.check_payer(row)?;
             let reference = if let Some(column) = reference_column {
-                let text = self.reference(row, column, &mut seen)?;
+                let text = self.reference(row, (column, begun.is_none()), &mut seen)?;
                 if let Some(text) = text {
                     // With the usual hash, an earlier release would find no markers and pay again.
                     digest.update(codec::encode(text));
@@ -273,7 +273,7 @@ impl PaymentRules<'_> {
     fn reference<'r>(
         &self,
         row: &'r Row<'_>,
-        column: &str,
+        (column, is_new): (&str, bool),
         seen: &mut BTreeMap<[u8; 32], RowPlace>,
     ) -> Result<Option<&'r str>> {
         let (text, help) = if self.reference_column.is_some() {
@@ -286,6 +286,12 @@ impl PaymentRules<'_> {
         };
         if text.is_empty() {
             return Ok(None);
+        }
+        if is_new && self.reference_column.is_none() && is_reformatted_number(text) {
+            let why = "it looks like a number that a spreadsheet has reformatted, and would not match the original";
+            return Err(row.wrong_cell(column, why).help(
+                "format the column as text; if the value is right, give --reference-column reference",
+            ));
         }
         let operation = reference::operation(text)
             .map_err(|why| row.wrong_cell(column, &why.to_string()).help(help))?;
@@ -344,4 +350,10 @@ impl PaymentRules<'_> {
         }
         Ok(found)
     }
+}
+
+/// True for `1001.0` and `1.23457E+11`, and false for `2026.03` and `12E4`.
+fn is_reformatted_number(text: &str) -> bool {
+    let has_float_ending = text.ends_with(".0") || text.contains("E+") || text.contains("e+");
+    has_float_ending && text.replace(',', ".").parse::<f64>().is_ok()
 }

@@ -3,8 +3,22 @@
 /// A program that wrote a larger number with a fraction had it as a float, and may have rounded it.
 const FLOAT_EXACT_MAX: u64 = 1 << 53;
 
-pub(super) const NOT_A_NUMBER: &str = "it is not a number";
-pub(super) const NOT_WHOLE: &str = "an amount is a whole number, and is never rounded";
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum AmountError {
+    NotANumber,
+    NotWhole,
+    Other(&'static str),
+}
+
+impl AmountError {
+    pub const fn text(self) -> &'static str {
+        match self {
+            Self::NotANumber => "it is not a number",
+            Self::NotWhole => "an amount is a whole number, and is never rounded",
+            Self::Other(text) => text,
+        }
+    }
+}
 
 pub(super) struct Decimal<'a> {
     pub whole: u64,
@@ -15,10 +29,10 @@ pub(super) struct Decimal<'a> {
 }
 
 impl Decimal<'_> {
-    pub fn as_whole(&self) -> Result<u64, &'static str> {
+    pub fn as_whole(&self) -> Result<u64, AmountError> {
         match self.fraction.bytes().all(|digit| digit == b'0') {
-            true => self.exact(self.whole),
-            false => Err(NOT_WHOLE),
+            true => self.exact(self.whole).map_err(AmountError::Other),
+            false => Err(AmountError::NotWhole),
         }
     }
 
@@ -37,7 +51,7 @@ impl Decimal<'_> {
 pub(super) fn parse(
     text: &str,
     is_decimal_mark: impl Fn(char) -> Option<bool>,
-) -> Result<Decimal<'_>, &'static str> {
+) -> Result<Decimal<'_>, AmountError> {
     if let Ok(whole) = text.parse() {
         return Ok(Decimal {
             whole,
@@ -46,34 +60,34 @@ pub(super) fn parse(
         });
     }
     if text.starts_with(['-', '\u{2212}', '(']) || text.ends_with('-') {
-        return Err("an amount cannot be negative");
+        return Err(AmountError::Other("an amount cannot be negative"));
     }
     let text = text.trim_start_matches(['+', '\'']);
     if text
         .split_once(['e', 'E'])
         .is_some_and(|(before, _)| before.replace(',', ".").parse::<f64>().is_ok())
     {
-        return Err(
+        return Err(AmountError::Other(
             "a number with an exponent may have lost digits; format the column as a plain number",
-        );
+        ));
     }
     let marks: Vec<char> = text.chars().filter(|c| !c.is_ascii_digit()).collect();
     let mut groups: Vec<&str> = text.split(|c: char| !c.is_ascii_digit()).collect();
     let is_mark = |c: &char| ".,_' \u{a0}\u{202f}\u{2009}\u{2019}".contains(*c);
     if !marks.iter().all(is_mark) || groups.iter().any(|group| group.is_empty()) {
-        return Err(NOT_A_NUMBER);
+        return Err(AmountError::NotANumber);
     }
     let last = groups.last().copied().unwrap_or_default();
     let has_fraction = match *marks.as_slice() {
         [mark @ ('.' | ',')] if last.len() == 3 && is_grouped(&groups) => is_decimal_mark(mark)
-            .ok_or(match mark {
+            .ok_or(AmountError::Other(match mark {
                 '.' => {
                     "the point may group digits or begin a fraction; write 1500 or 1.5000 for 1.500"
                 }
                 _ => {
                     "the comma may group digits or begin a fraction; write 1500 or 1,5000 for 1,500"
                 }
-            })?,
+            }))?,
         ['.' | ','] => true,
         [.., before, mark @ ('.' | ',')] => before != mark,
         _ => false,
@@ -82,7 +96,9 @@ pub(super) fn parse(
     let separators = &marks[..groups.len() - 1];
     let is_regular = is_grouped(&groups) && separators.iter().all(|c| *c == separators[0]);
     if !(separators.is_empty() || is_regular) {
-        return Err("its digits are not in groups of three; leave out the thousands separators");
+        return Err(AmountError::Other(
+            "its digits are not in groups of three; leave out the thousands separators",
+        ));
     }
     let mark = match (marks.last(), has_fraction) {
         (Some('.'), true) | (Some(','), false) => Some('.'),
@@ -92,7 +108,7 @@ pub(super) fn parse(
     let whole = groups
         .concat()
         .parse()
-        .map_err(|_| "the largest amount is 18446744073709551615")?;
+        .map_err(|_| AmountError::Other("the largest amount is 18446744073709551615"))?;
     Ok(Decimal {
         whole,
         fraction,

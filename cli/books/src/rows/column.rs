@@ -1,7 +1,8 @@
 //! Reads a column of amounts as a whole: all have one decimal mark, and one currency.
 
 use super::{
-    Cell, Row, RowFile, RowPlace, amount,
+    Cell, Row, RowFile, RowPlace,
+    amount::{self, AmountError},
     currencies::{CURRENCY_COLUMNS, can_mean, code_of, split_currency},
     invalid,
     other_readings::{OtherReadings, ReadAmount},
@@ -91,7 +92,7 @@ impl<'a> AmountColumn<'a> {
         let unit = self.unit_of(row, in_cell).map_err(|error| {
             // The letters of `n/a` are no currency.
             match amount::parse(number, |_| None) {
-                Err(why @ amount::NOT_A_NUMBER) => self.unreadable(row, why),
+                Err(why @ AmountError::NotANumber) => self.unreadable(row, why),
                 _ => error,
             }
         })?;
@@ -134,9 +135,9 @@ impl<'a> AmountColumn<'a> {
                     .help(format!("if the amounts are in {symbol}, add a column `currency`, or give `tx pay` --unit {symbol}; do not give --raw")))
             }
             (None, _) => decimal.as_whole().map(Amount).map_err(|why| match why {
-                amount::NOT_WHOLE => wrong(why)
+                AmountError::NotWhole => wrong(why.text())
                     .help("decimals need a unit: `tintype tx unit` gives a chain one, and `genesis` and `testnet` take --unit"),
-                _ => wrong(why),
+                _ => wrong(why.text()),
             }),
         }?;
         let read = ReadAmount {
@@ -150,9 +151,9 @@ impl<'a> AmountColumn<'a> {
         Ok(amount)
     }
 
-    fn unreadable(&self, row: &Row<'_>, why: &str) -> Error {
-        let error = row.wrong_cell(self.name, why);
-        if why != amount::NOT_A_NUMBER {
+    fn unreadable(&self, row: &Row<'_>, why: AmountError) -> Error {
+        let error = row.wrong_cell(self.name, why.text());
+        if why != AmountError::NotANumber {
             return error;
         }
         let Some(unit) = self.unit else {

@@ -100,7 +100,7 @@ impl<'a> Row<'a> {
             self.usual_decimal_mark(column, found)
         })
         .and_then(|decimal| decimal.as_whole())
-        .map_err(|why| self.wrong_cell(column, why))
+        .map_err(|why| self.wrong_cell(column, why.text()))
     }
 
     /// The name and text of the next cell, if the comma before it could be part of a number.
