@@ -13,11 +13,11 @@ use crate::{
     AnswerWithProof, Client, Error, ProofChecker, Result, inclusion::is_at, paths, proven_receipt,
     references::is_absence,
 };
-use api_types::{Account, Block, TransactionAnswer, TransactionProof, TransactionStatusKind};
+use api_types::{Account, Block, TransactionAnswer, TransactionStatusKind};
 use ledger::{
     block::Header,
     hash::TxId,
-    transaction::{SignedTransaction, Transaction},
+    transaction::SignedTransaction,
     units::{Height, Nonce},
 };
 use std::time::Duration;
@@ -109,15 +109,10 @@ impl<'a> Evidence<'a> {
         if !self.signed.transaction.uses_nonce() {
             return None;
         }
-        let Transaction {
-            nonce, last_valid, ..
-        } = self.signed.transaction;
-        if let Some(other) = self.replacement(node) {
-            let message = format!("nonce {nonce} of this account was used by transaction {other}");
-            let mut verdict = self.rejection("stale_nonce", message);
-            verdict.answer.replaced_by = Some(other);
-            return Some(Fate::Dead(verdict));
+        if let Some(fate) = self.by_nonce(node) {
+            return Some(fate);
         }
+        let last_valid = self.signed.transaction.last_valid;
         let height = self.nonce_unused_at(node).filter(|at| *at >= last_valid)?;
         let message = format!(
             "the transaction was valid up to height {last_valid}, the next block is {}",
@@ -126,20 +121,34 @@ impl<'a> Evidence<'a> {
         Some(Fate::Dead(self.rejection("expired", message)))
     }
 
-    /// The other transaction that has provably used the nonce.
-    fn replacement(&self, node: &Client) -> Option<TxId> {
+    /// What follows from the transaction that has provably used the nonce.
+    fn by_nonce(&self, node: &Client) -> Option<Fate> {
         let own = &self.signed.transaction;
         let path = paths::nonce(&own.account(), &own.nonce) + "?proof=true";
-        let AnswerWithProof { proof, answer } = node.get(&path).ok()?;
-        let proof: TransactionProof = proof?;
-        let signed = answer.content.as_ref()?.signed()?;
-        let (id, other) = (signed.id(), &signed.transaction);
-        let is_rival = id != self.id
-            && other.uses_nonce()
+        let mut found: AnswerWithProof = node.get(&path).ok()?;
+        let signed = found.answer.answer.content.take()?.signed()?;
+        let (id, other, proof) = (signed.id(), &signed.transaction, found.proof.as_ref()?);
+        if id == self.id {
+            return self.in_block(node, found).ok().map(Fate::InBlock);
+        }
+        let is_rival = other.uses_nonce()
             && (other.chain, other.account(), other.nonce) == (own.chain, own.account(), own.nonce)
             && proof.header.chain == own.chain;
         let checker = self.nodes.checker(node).ok()?;
-        (is_rival && checker.verify_transaction(id, &answer, &proof).ok()?).then_some(id)
+        if !is_rival
+            || checker
+                .verify_transaction(id, &found.answer, proof)
+                .is_err()
+        {
+            return None;
+        }
+        let message = format!(
+            "nonce {} of this account was used by transaction {id}",
+            own.nonce
+        );
+        let mut verdict = self.rejection("stale_nonce", message);
+        verdict.answer.replaced_by = Some(id);
+        Some(Fate::Dead(verdict))
     }
 
     /// The height of this node's state, if the account has provably not used the nonce there.

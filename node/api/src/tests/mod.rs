@@ -7,6 +7,7 @@ mod explorer;
 mod fake;
 mod forms;
 mod history;
+mod inclusion;
 mod origins;
 mod pictures;
 mod reading;
