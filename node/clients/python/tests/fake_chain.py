@@ -6,20 +6,42 @@ determines the faults.
 
 from __future__ import annotations
 
+import json
 import random
 import threading
+import time
+from itertools import batched
 from typing import Any
 from urllib.parse import urlsplit
 
-from tintype.codec import decode, encode
+from tests.test_light import certify
+from tests.test_vectors import load
+from tintype.blocks import (
+    INNER_TAG,
+    LEAF_TAG,
+    PROTOCOL_VERSION_MIN,
+    Header,
+    transaction_ids_hash,
+    transactions_root,
+    validators_hash,
+)
+from tintype.codec import decode, encode, tagged_hash
 from tintype.entries import AccountEntry, account_key
 from tintype.errors import UnreachableError
+from tintype.genesis import Genesis
 from tintype.keys import SecretKey
 from tintype.node import Node
+from tintype.saved_fields import as_json
 from tintype.transactions import Operation, Transaction, Transfer
-from tintype.tree import Proof, RequestedEntry
+from tintype.tree import Entry, Proof, RequestedEntry, summary_of
 
-CHAIN_ID = "c1" * 32
+VALIDATOR = SecretKey("c1" * 32)
+GENESIS_FIELDS = load("light-blocks.json")["genesis"] | {
+    "validators": [{"name": "node0", "power": 1, "public_key": VALIDATOR.public_key}]
+}
+GENESIS = Genesis(json.dumps(GENESIS_FIELDS))
+CHAIN_ID = GENESIS.chain_id
+ZERO = "00" * 32
 BLOCK_TRANSACTIONS_MAX = 7
 
 
@@ -35,6 +57,9 @@ class FakeChain:
         self.blocks: list[list[Transaction]] = [[]]
         # The height and the position of each transaction in a block.
         self.places: dict[str, tuple[int, int]] = {}
+        # The header and the certificate of each height, as JSON.
+        self.certified: list[dict[str, Any]] = [{}]
+        self.append([])
         self.nodes = [FakeNode(self, f"http://node{number}") for number in range(4)]
 
     def operations(self) -> list[Operation]:
@@ -66,8 +91,45 @@ class FakeChain:
             if ready is None or ready.last_valid < height:
                 break
             block.append(ready)
-        self.places.update({transaction.id: (height, index) for index, transaction in enumerate(block)})
+        self.append(block)
+
+    def append(self, block: list[Transaction]) -> None:
+        height, ids = len(self.blocks), [transaction.id for transaction in block]
+        self.places.update({id: (height, index) for index, id in enumerate(ids)})
         self.blocks.append(block)
+        last, validators = self.certified[-1], validators_hash(GENESIS.validators)
+        parent, before = (last["certificate"]["block"], last["header"]["time"]) if last else (ZERO, 0)
+        place = (height, 0, parent, ZERO, max(before + 1, int(time.time() * 1000)), VALIDATOR.address)
+        roots = transaction_ids_hash(ids), transactions_root(ids, ["applied"] * len(ids))
+        state_root = summary_of(self.account(height)).hash.hex()
+        header = Header(PROTOCOL_VERSION_MIN, CHAIN_ID, *place, *roots, state_root, validators, validators)
+        self.certified.append({"header": as_json(header), "certificate": as_json(certify(header, [VALIDATOR]))})
+
+    def account(self, height: int) -> Entry:
+        """The only entry of the state."""
+        key = account_key(self.key.address)
+        return Entry(key.place, key.encoded, encode(AccountEntry(0, self.nonce(height), 0, 0)))
+
+    def place(self, id: str) -> dict[str, Any]:
+        height, index = self.places[id]
+        header, certificate = self.certified[height].values()
+        return {
+            "height": height,
+            "block_hash": certificate["block"],
+            "state_root": header["state_root"],
+            "index": index,
+        }
+
+    def proof(self, id: str) -> dict[str, Any]:
+        height, index = self.places[id]
+        level = [tagged_hash(LEAF_TAG, bytes.fromhex(one.id), bytes(2)) for one in self.blocks[height]]
+        inclusion, path = {"index": index, "count": len(level), "outcome": "applied"}, []
+        while len(level) > 1:
+            path += level[index ^ 1 :][:1]
+            pairs = batched(level, 2, strict=False)
+            level = [pair[0] if len(pair) == 1 else tagged_hash(INNER_TAG, *pair) for pair in pairs]
+            index //= 2
+        return {**self.certified[height], "inclusion": inclusion | {"path": b"".join(path).hex()}}
 
 
 class FakeNode(Node):
@@ -76,7 +138,7 @@ class FakeNode(Node):
     def __init__(self, chain: FakeChain, url: str) -> None:
         super().__init__(url)
         self.chain = chain
-        self.height = 0
+        self.height = 1
         # The waiting transactions by nonce.
         self.mempool: dict[int, Transaction] = {}
 
@@ -106,6 +168,7 @@ class FakeNode(Node):
             return answer
 
     def answer(self, segments: list[str], body: bytes | None) -> tuple[int, Any]:
+        chain = self.chain
         match segments:
             case ["status"]:
                 fields = {
@@ -116,19 +179,36 @@ class FakeNode(Node):
                     "ready": True,
                     "problems": [],
                 }
-                return 200, {**fields, "height": self.height}
-            case ["accounts", address]:
-                value = encode(AccountEntry(0, self.chain.nonce(self.height), 0, 0))
-                proof = Proof((), RequestedEntry(account_key(address).encoded, value))
-                fields = {"height": self.height, "state_root": "00" * 32, "proof": encode(proof).hex()}
-                return 200, {**fields, "next_nonce": self.next_nonce()}
+                return 200, {
+                    **fields,
+                    "height": self.height,
+                    "block_time": chain.certified[self.height]["header"]["time"],
+                }
+            case ["genesis"]:
+                return 200, GENESIS_FIELDS
+            case ["accounts", chain.key.address]:
+                entry, certified = chain.account(self.height), chain.certified[self.height]
+                proof = encode(Proof((), RequestedEntry(entry.key, entry.value))).hex()
+                return 200, {**certified["header"], **certified, "proof": proof, "next_nonce": self.next_nonce()}
+            case ["accounts", _, "nonces", nonce] if int(nonce) < chain.nonce(self.height):
+                used = [transaction for block in chain.blocks for transaction in block][int(nonce)]
+                return 200, {**self.submit(used), **chain.proof(used.id), "transaction": used.encoded.hex()}
+            case ["blocks", height] if int(height) <= self.height:
+                ids, certified = [one.id for one in chain.blocks[int(height)]], chain.certified[int(height)]
+                fields = {
+                    "hash": certified["certificate"]["block"],
+                    "transactions": ids,
+                    "outcomes": ["applied"] * len(ids),
+                }
+                return 200, {**certified["header"], **certified, **fields}
             case ["transactions"] if body is not None:
                 return 200, [self.submit(decode(Transaction, encoded)) for encoded in decode(tuple[bytes, ...], body)]
             case ["transactions", id]:
                 known = [*self.mempool.values(), *(transaction for block in self.chain.blocks for transaction in block)]
                 for transaction in known:
                     if transaction.id == id:
-                        return 200, self.submit(transaction)
+                        status = self.submit(transaction)
+                        return 200, status | (chain.proof(id) if "height" in status else {})
         return 404, {"error": {"code": "not_found", "message": "unknown", "help": ""}}
 
     def submit(self, transaction: Transaction) -> dict[str, Any]:
@@ -136,9 +216,9 @@ class FakeNode(Node):
         status = {"id": transaction.id, "status": "failed", "message": ""}
         if self is self.chain.nodes[0] and self.chain.has_fault():
             return {**status, "code": self.chain.random.choice(["stale_nonce", "expired", "out_of_bounds"])}
-        height, index = self.chain.places.get(transaction.id, (None, None))
+        height, _ = self.chain.places.get(transaction.id, (None, None))
         if height is not None and height <= self.height:
-            return {**status, "status": "committed", "height": height, "block_hash": "b1" * 32, "index": index}
+            return {**status, "status": "committed", **self.chain.place(transaction.id)}
         if transaction.nonce < self.chain.nonce(self.height):
             return {**status, "code": "stale_nonce"}
         if transaction.last_valid <= self.height:

@@ -152,7 +152,7 @@ class PrivateChain(unittest.TestCase):
         key, pay, unknown = fresh.for_account(old.address), Transfer(dave.address, 1), "cd" * 32
         with self.refused("wrong_key"):
             self.send(key, pay)
-        self.send(old, Transfer(unknown, 1000))
+        self.send(old, Transfer(tintype.format_address(unknown), 1000))
         with self.assertRaisesRegex(InputError, "is the address of an account"):
             self.send(old, tintype.replace_key(unknown))
         self.send(old, CreateSpace("deeds"), tintype.replace_key(fresh.public_key))

@@ -18,7 +18,7 @@ from tintype.blocks import (
     vote_content,
 )
 from tintype.genesis import Predecessor
-from tintype.light import Past, TrustedHeader, Unproven, follow
+from tintype.light import Past, TrustedHeader, follow
 
 CHAIN = "cc" * 32
 ZERO = "00" * 32
@@ -92,11 +92,10 @@ class LightTest(unittest.TestCase):
         with self.assertRaisesRegex(ValueError, "does not follow"):
             follow(self.trusted, false, self.fetch)
 
-    def test_refuses_a_header_from_the_future(self) -> None:
+    def test_needs_no_clock(self) -> None:
         header = replace(self.blocks[1].header, time=2**60)
         block = replace(self.blocks[1], header=header, certificate=certify(header, keys_at(2)))
-        with self.assertRaisesRegex(Unproven, "future"):
-            follow(self.trusted, block, self.fetch)
+        self.assertEqual(follow(self.trusted, block, self.fetch).time, 2**60)
 
 
 class PastTest(unittest.TestCase):

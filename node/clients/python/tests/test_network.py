@@ -220,7 +220,7 @@ class NetworkTest(unittest.TestCase):
             """Sends the first page of a history again as its second."""
             if "/transactions?" not in path:
                 return honest(path, body, seconds)
-            status, answer = honest(path.partition("?")[0], body, seconds)
+            status, answer = honest(path.partition("?")[0] + "?proof=true", body, seconds)
             return status, answer | {"next": None if "before=" in path else f"{written}-0"}
 
         with mock.patch.object(client.nodes[0], "request", repeat):

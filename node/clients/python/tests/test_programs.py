@@ -91,11 +91,19 @@ class Programs(unittest.TestCase):
             self.assertRaises(InputError, slip)
 
     def test_a_false_receipt_is_not_believed(self):
-        other = self.client.nodes[0].get(f"/v1/transactions/{self.released.id}")["receipt"]["page"]
+        other = self.client.nodes[0].get(f"/v1/transactions/{self.released.id}?proof=true")["inclusion"]["receipt_page"]
         client = self.lied_to(lambda _, answer: answer.get("receipt", {}).update(result=2))
         self.assertEqual(client.receipt(self.opened.id).result, 1)
-        client = self.lied_to(lambda _, answer: answer.get("receipt", {}).update(page=other))
+        client = self.lied_to(lambda _, answer: answer.get("inclusion", {}).update(receipt_page=other))
         self.assertRaises(NotVerifiedError, client.receipt, self.opened.id)
+
+    def test_a_call_has_its_receipt_from_a_node_that_serves_no_paths(self):
+        proxy, refusal = Proxy(self.net.urls[0]), (400, b'{"error": {"code": "bad_request"}}')
+        self.addCleanup(proxy.stop)
+        proxy.change = lambda path, answer: refusal if "/transactions/" in path and "proof=" in path else answer
+        sender = Sender(Client(proxy.url, trust=self.net.genesis), self.net.key("bob"))
+        self.addCleanup(sender.stop)
+        self.assertRaisesRegex(RefusedError, "deal 1 is not open", sender.call, "escrow", "show", {"id": 1})
 
     def test_a_range_is_sorted_and_each_record_is_proven(self):
         page = self.client.record_range("log", from_key=b" ", reverse=True, limit=2)

@@ -7,6 +7,7 @@ import subprocess
 import sys
 import unittest
 from datetime import UTC, datetime
+from functools import partial
 from types import SimpleNamespace
 from unittest import mock
 
@@ -53,6 +54,15 @@ forked.set()
 waiting.result()
 sys.exit(any([os.wait()[1] for _ in range(3)]))
 """
+# The main thread ends as soon as a daemon, like a handler of `ThreadingHTTPServer`, has submitted its payments.
+DAEMON_APP = """
+import sys, threading, tintype
+url, seed, to = sys.argv[1:]
+sender = tintype.Sender(tintype.Client(url), tintype.SecretKey(seed))
+handler = threading.Thread(target=lambda: [sender.submit(tintype.Transfer(to, 1)) for _ in range(20)], daemon=True)
+handler.start()
+handler.join()
+"""
 
 
 class Payments(unittest.TestCase):
@@ -65,7 +75,7 @@ class Payments(unittest.TestCase):
         cls.alice = cls.net.key("alice")
 
     def setUp(self):
-        self.client, self.key, self.to = self.net.client(), SecretKey.create(), SecretKey.create().address
+        self.client, self.key, self.to = self.net.client(), SecretKey.create(), SecretKey.create().address_bech32
         Sender(self.client, self.alice).transfer(self.key.address, 5000)
         self.sender = Sender(self.client, self.key)
 
@@ -91,22 +101,21 @@ class References(Payments):
     def test_the_recipe_pays_once(self):
         self.check_recipe(RECIPES[0])
 
-    def test_a_missing_reference_is_refused_by_the_recipes_and_logged_elsewhere(self):
-        for recipe in RECIPES:
-            names = {"tintype": tintype}
-            exec(recipe, names)
-            self.assertRaisesRegex(ValueError, "needs its invoice", names["pay"], self.sender, self.to, 5, None)
-        tintype.references.warn_of_missing_reference.cache_clear()
-        with self.assertLogs("tintype") as logs:
-            self.sender.transfer(self.to, 5)
-            self.assertEqual(logs.output, [])
-            self.sender.transfer(self.to, 5, reference=None)
-        self.assertEqual(self.client.account(self.to).balance, 10)
+    def test_a_missing_reference_is_refused(self):
+        for send in (partial(self.sender.transfer, self.to, 5), partial(self.sender.submit, Transfer(self.to, 5))):
+            self.assertRaisesRegex(tintype.InputError, "leave `reference` out", send, reference=None)
+        self.assertRaises(tintype.InputError, self.sender.call, "a", "b", reference=None)
+        self.assertEqual(self.client.account(self.key.address).nonce, 0)
 
     def test_forked_workers_share_no_connection_and_no_payment(self):
         words = [sys.executable, "-W", "ignore", "-c", FORKING_APP, self.net.urls[0], self.key.seed, self.to]
         self.assertEqual(subprocess.run(words, cwd=PACKAGE, timeout=120).returncode, 0)
         self.assertEqual(self.client.account(self.to).balance, 103)
+
+    def test_a_program_waits_for_what_a_daemon_thread_has_submitted(self):
+        words = [sys.executable, "-c", DAEMON_APP, self.net.urls[0], self.key.seed, self.to]
+        self.assertEqual(subprocess.run(words, cwd=PACKAGE, timeout=120).returncode, 0)
+        self.assertEqual(self.client.account(self.to).balance, 20)
 
     def test_a_repeat_is_free_and_other_operations_are_refused(self):
         self.assertRaisesRegex(RefusedError, "insufficient_balance", self.pay, amount=9000)

@@ -7,10 +7,11 @@ from typing import Any
 from unittest import mock
 
 from tests.fake_chain import CHAIN_ID, FakeChain, FakeNode
-from tintype import Account, Client, Put, RefusedError, SecretKey, Sender, Transaction, Transfer, UndecidedError, sender
+from tintype import Client, Put, RefusedError, SecretKey, Sender, Transaction, Transfer, UndecidedError, send_loop
 
 PAYMENTS = 100
 THREADS = 4
+PAYEE = SecretKey.create().address
 
 
 class SenderTest(unittest.TestCase):
@@ -20,7 +21,9 @@ class SenderTest(unittest.TestCase):
         for seed in range(20):
             with (
                 self.subTest(seed=seed),
-                mock.patch.multiple(sender, PAUSE_SECONDS=0, GAP_SECONDS=0, VALID_BLOCKS_MIN=1, VALID_BLOCKS_SPREAD=8),
+                mock.patch.multiple(
+                    send_loop, PAUSE_SECONDS=0, GAP_SECONDS=0, VALID_BLOCKS_MIN=1, VALID_BLOCKS_SPREAD=8
+                ),
             ):
                 self.check_payments(seed)
 
@@ -35,7 +38,7 @@ class SenderTest(unittest.TestCase):
 
         def pay(first: int) -> None:
             for amount in amounts[first::THREADS]:
-                futures[amount] = payer.submit(Transfer("aa" * 32, amount))
+                futures[amount] = payer.submit(Transfer(PAYEE, amount))
 
         threads = [threading.Thread(target=pay, args=[first]) for first in range(THREADS)]
         for thread in threads:
@@ -49,7 +52,7 @@ class SenderTest(unittest.TestCase):
             error = future.exception()
             if error is None:
                 arrived.append(amount)
-                self.assertEqual(in_blocks[future.result().id or ""], (Transfer("aa" * 32, amount),))
+                self.assertEqual(in_blocks[future.result().id or ""], (Transfer(PAYEE, amount),))
             else:
                 self.assertEqual(
                     getattr(error, "code", error), "out_of_bounds", "only this false answer ends a payment"
@@ -62,43 +65,49 @@ class SenderTest(unittest.TestCase):
         self.assertEqual(sorted(paid), sorted(arrived))
 
     def test_a_transaction_whose_block_is_pruned_is_not_signed_again(self) -> None:
-        """The first version is committed, although a node has said that it expired."""
+        """It is committed, although a node has said that it expired."""
         key, chain, client = self.quiet_chain()
         signed: list[Transaction] = []
-        submit = FakeNode.submit
+        submit, answer = FakeNode.submit, FakeNode.answer
+
+        def without_proof(node: FakeNode, segments: list[str], body: bytes | None) -> tuple[int, Any]:
+            return answer(node, [] if "nonces" in segments else segments, body)
 
         def after_pruning(node: FakeNode, transaction: Transaction) -> dict[str, Any]:
-            status = submit(node, transaction)
-            if len(signed) == 1:
-                while transaction.id not in chain.places:
+            submit(node, transaction)
+            if transaction.id not in chain.places:
+                while transaction.id not in chain.places or len(chain.blocks) <= transaction.last_valid:
                     chain.make_block()
-                return {**status, "status": "failed", "code": "expired"}
-            if transaction == signed[0]:
-                return {"id": transaction.id, "status": "unknown", "code": "not_found", "message": ""}
-            return {**status, "replaced_by": signed[0].id} if status.get("code") == "stale_nonce" else status
+                return {"id": transaction.id, "status": "failed", "code": "expired", "message": ""}
+            return {"id": transaction.id, "status": "unknown", "code": "not_found", "message": ""}
 
-        payment = Transfer("aa" * 32, 1)
-        with mock.patch.object(FakeNode, "submit", after_pruning), self.assertRaises(UndecidedError) as raised:
+        payment = Transfer(PAYEE, 1)
+        with (
+            mock.patch.multiple(FakeNode, submit=after_pruning, answer=without_proof),
+            mock.patch.multiple(send_loop, VALID_BLOCKS_MIN=5, VALID_BLOCKS_SPREAD=1),
+            self.assertRaises(UndecidedError) as raised,
+        ):
             Sender(client, key, signed.append).send(payment, timeout=60)
         self.assertEqual(raised.exception.code, "not_found")
-        self.assertEqual(list(chain.operations()).count(payment), 1)
+        self.assertEqual((len(signed), chain.operations()), (1, [payment]))
 
     def test_nonces_that_another_program_never_used_do_not_stop_the_sender(self) -> None:
         """The first node counts two waiting transactions of another program, and is killed before it sends them on."""
         key, chain, client = self.quiet_chain()
         for nonce in (0, 1):
             chain.nodes[0].mempool[nonce] = Transaction.sign(key, CHAIN_ID, nonce, 99, (Transfer("bb" * 32, nonce),))
-        read_account = client.account
+        answer = FakeNode.answer
 
-        def read_and_kill(address: str) -> Account:
-            account = read_account(address)
-            chain.nodes[0].mempool.clear()
-            return account
+        def answer_and_die(node: FakeNode, segments: list[str], body: bytes | None) -> tuple[int, Any]:
+            found = answer(node, segments, body)
+            if segments[0] == "accounts":
+                chain.nodes[0].mempool.clear()
+            return found
 
-        with mock.patch.object(client, "account", read_and_kill), mock.patch.object(sender, "GAP_SECONDS", 0):
-            Sender(client, key).send(Transfer("aa" * 32, 5))
+        with mock.patch.object(FakeNode, "answer", answer_and_die), mock.patch.object(send_loop, "GAP_SECONDS", 0):
+            Sender(client, key).send(Transfer(PAYEE, 5))
         nothing = Transfer(key.address, 0)
-        self.assertEqual(chain.operations(), [nothing, nothing, Transfer("aa" * 32, 5)])
+        self.assertEqual(chain.operations(), [nothing, nothing, Transfer(PAYEE, 5)])
 
     def quiet_chain(self) -> tuple[SecretKey, FakeChain, Client]:
         """A chain without faults, and a client of its nodes."""
@@ -118,10 +127,10 @@ class SenderTest(unittest.TestCase):
         key, chain, client = self.quiet_chain()
         payer = Sender(client, key)
         with chain.lock:
-            futures = [payer.submit(Transfer("aa" * 32, amount)) for amount in (1, 2, 3)]
+            futures = [payer.submit(Transfer(PAYEE, amount)) for amount in (1, 2, 3)]
             self.assertTrue(futures[1].cancel())
         concurrent.futures.wait(futures)
-        self.assertEqual(chain.operations(), [Transfer("aa" * 32, amount) for amount in (1, 3)])
+        self.assertEqual(chain.operations(), [Transfer(PAYEE, amount) for amount in (1, 3)])
 
 
 if __name__ == "__main__":

@@ -1,10 +1,12 @@
 """Unclear answers, nodes that are behind and a chain that goes back, on a testnet of one node."""
 
-import concurrent.futures
 import json
+import re
 import secrets
 import threading
+import time
 import unittest
+from datetime import timedelta
 from unittest import mock
 
 from tests.proxy import Proxy
@@ -30,6 +32,10 @@ from tintype import (
     floor,
     format_address,
     mix_ups,
+    replace_key,
+    set_program_owner,
+    set_space_owner,
+    verify_answer,
 )
 from tintype.node import Node, api_path
 
@@ -41,6 +47,11 @@ def with_fields(answer, **fields):
     document = json.loads(answer[1])
     changed = [one | fields for one in document] if isinstance(document, list) else document | fields
     return answer[0], json.dumps(changed).encode()
+
+
+def clock_off_by(seconds):
+    now = time.time
+    return mock.patch("time.time", lambda: now() + seconds)
 
 
 class SlipsTest(unittest.TestCase):
@@ -79,7 +90,7 @@ class SlipsTest(unittest.TestCase):
         # No key of this program and no genesis knows these.
         public_key = secrets.token_hex(32)
         address, signed, paths = address_of(public_key), [], []
-        self.sender(self.testnet.client()).send(Transfer(address, 1))
+        self.sender(self.testnet.client()).send(Transfer(address, 1), new_address=True)
         self.proxy.change = lambda path, answer: paths.append(path) or answer
         sender = self.sender(Client(self.proxy.url), on_signed=signed.append)
         for operation in (Transfer(f"0x{public_key}", 500), SetWriters("notes", [public_key]), ActAs(public_key)):
@@ -89,17 +100,112 @@ class SlipsTest(unittest.TestCase):
             sender.send(Approve(ChangeValidator(address, 1)))
         many = [Transfer(secrets.token_hex(32), 1) for _ in range(mix_ups.LOOKUPS_MAX)]
         paths.clear()
-        self.assertRaisesRegex(InputError, "public key", sender.send, *many, Transfer(public_key, 500))
+        self.assertRaisesRegex(
+            InputError, "public key", sender.send, *many, Transfer(public_key, 500), new_address=True
+        )
         self.assertEqual(signed, [])
-        self.assertEqual([path for path in paths if self.alice.address not in path], ["/v1/accounts?limit=1000"])
+        self.assertEqual(
+            [path for path in paths if self.alice.address not in path], ["/v1/accounts?proof=true&limit=1000"]
+        )
 
         paths.clear()
         futures = [sender.submit(Transfer(to, 1)) for to in (address, public_key, *[address] * 20)]
         self.assertEqual([at for at, future in enumerate(futures) if future.exception()], [1])
-        self.assertEqual(paths.count(api_path("accounts", address_of(address))), 1)
+        self.assertEqual(paths.count(api_path("accounts", address, proof="true")), 1)
         # The checksum form says what is meant, and then hex is the address of an account.
         for to in (format_address(public_key), public_key):
             sender.send(Transfer(to, 1))
+
+    def test_hex_that_nobody_knows_needs_confirmation(self):
+        signed, typo = [], secrets.token_hex(32)
+        sender = self.sender(self.testnet.client(), on_signed=signed.append)
+        member = Put("", b"network", json.dumps({"add_member": typo}, separators=(",", ":")).encode())
+        gifts = [Transfer(typo, 1), CreateSpace("gift", [typo]), SetWriters("notes", [typo]), member]
+        gifts += [set_space_owner("notes", typo), set_program_owner("a", typo), replace_key(typo)]
+        for gift in (*gifts, Approve(ChangeValidator(typo, 1))):
+            self.assertRaisesRegex(InputError, r"operation 2 of 2 .*\(new_address\)", sender.send, self.pay, gift)
+        # Also if the chain has too many accounts to list them.
+        many = [Transfer(secrets.token_hex(32), 1) for _ in range(mix_ups.LOOKUPS_MAX + 1)]
+        for accounts_max in (mix_ups.ACCOUNTS_MAX, 1):
+            with mock.patch.object(mix_ups, "ACCOUNTS_MAX", accounts_max):
+                futures = [sender.submit(transfer) for transfer in many]
+                self.assertEqual({future.exception().code for future in futures}, {"new_address"})
+        self.assertEqual(signed, [])
+        sender.transfer(typo, 1, new_address=True)
+        for to in (typo, format_address(secrets.token_hex(32)), SecretKey.create().address):
+            sender.transfer(to, 1)
+
+    def test_reads_need_a_root_of_trust_and_a_sender_does_not(self):
+        client, believer = Client(self.url), Client(self.url, unverified=True)
+        sent = self.sender(client).send(self.pay)
+        self.assertEqual((sent.status, sent.verified), ("committed", False))
+        for read in (*self.reads_of_the_present(), lambda one: one.transaction(sent.id), lambda one: one.block(1)):
+            self.assertRaisesRegex(NotVerifiedError, r"\(unverified\).*`unverified=True`", read, client)
+            read(believer)
+
+    def reads_of_the_present(self):
+        def absent(read):
+            return lambda client: self.assertRaisesRegex(RefusedError, "not_found", read, client)
+
+        return [
+            lambda client: client.account(self.bob.address),
+            lambda client: list(client.spaces()),
+            lambda client: client.record_range("notes"),
+            lambda client: client.block(),
+            lambda client: client.history(account=self.bob.address),
+            lambda client: client.statement(self.bob.address),
+            lambda client: client.statement(self.bob.address, None, "2999-01"),
+            lambda client: client.save_proof(account=self.bob.address),
+            absent(lambda client: client.reference(self.bob.address, "INV-7")),
+            absent(lambda client: client.transaction("ab" * 32)),
+        ]
+
+    def test_an_old_block_answers_only_about_the_past(self):
+        client = self.testnet.client()
+        with clock_off_by(3600), mock.patch.object(floor, "CATCH_UP_SECONDS", 0):
+            sent = self.sender(client).send(self.pay)
+            for read in (*self.reads_of_the_present(), Client.members):
+                self.assertRaisesRegex(UnreachableError, r"is 3\d{3} s old.*clock.*\(behind\).*`max_age`", read, client)
+                read(Client(self.url, trust=self.testnet.genesis, max_age=timedelta(hours=2)))
+            self.assertTrue(client.account(self.bob.address, height=sent.height).verified)
+            self.assertTrue(client.transaction(sent.id).verified)
+            self.assertTrue(client.statement(self.bob.address, None, sent.height).complete)
+            # A node can prove the genesis state for ever.
+            first = Node(self.url).get(api_path("accounts", self.bob.address, height=0, proof="true"))
+            self.proxy.change = lambda path, answer: with_fields((200, "{}"), **first) if "proof" in path else answer
+            replayed = Client(self.proxy.url, trust=self.testnet.genesis)
+            self.assertRaisesRegex(UnreachableError, "height 0 is .* old", replayed.account, self.bob.address)
+        for wrong in (0, -1, None, "1h", float("nan")):
+            self.assertRaises(InputError, Client, self.url, max_age=wrong)
+
+    def test_a_slow_clock_fails_no_payment_and_no_proof_of_one(self):
+        with clock_off_by(-300):
+            sent = self.sender(self.testnet.client()).send(self.pay)
+            text = self.testnet.client().save_proof(transaction=sent.id)
+            self.assertEqual(verify_answer(text, self.testnet.genesis).not_proven, ())
+            self.assertRaisesRegex(NotVerifiedError, "clock", self.testnet.client().account, self.bob.address)
+
+    def test_a_proof_and_a_history_need_no_block(self):
+        paths, client = [], Client(self.proxy.url, trust=self.testnet.genesis)
+        sender = self.sender(client)
+        sent = [future.result() for future in [sender.submit(self.pay) for _ in range(200)]][-1]
+        self.proxy.change = lambda path, answer: paths.append(path) or answer
+        self.assertTrue(sender.send(self.pay).verified)
+        self.assertLessEqual(len(paths), 3, "the nonce, the payment, and its result with the proof")
+        self.assertTrue(client.transaction(sent.id).verified)
+        self.assertTrue(all(one.verified for one in client.history(account=self.bob.address)))
+        self.assertLess(len(client.save_proof(transaction=sent.id)), 4000)
+        self.assertEqual([path for path in paths if "/blocks" in path], [])
+
+    def test_a_node_that_serves_no_paths_is_skipped(self):
+        sent = self.sender(self.testnet.client()).send(self.pay)
+        refusal = 400, b'{"error": {"code": "bad_request"}}'
+        self.proxy.change = lambda path, answer: refusal if re.search("transactions.*proof=", path) else answer
+        for read in (lambda one: one.transaction(sent.id), lambda one: next(one.history(account=self.bob.address))):
+            only_old = Client(self.proxy.url, trust=self.testnet.genesis)
+            self.assertRaisesRegex(NotVerifiedError, r"\(unverified\): update that node", read, only_old)
+            self.assertTrue(read(Client(self.proxy.url, self.url, trust=self.testnet.genesis)).verified)
+        self.assertRaisesRegex(RefusedError, "bad_request", self.testnet.client().transaction, "xyz")
 
     def test_subjects_as_the_releases_took_them(self):
         client = self.testnet.client()
@@ -154,21 +260,17 @@ class SlipsTest(unittest.TestCase):
             posted.set()
             return BAD_GATEWAY
 
-        def time_out(_):
-            self.assertTrue(posted.wait(60))
-            raise concurrent.futures.TimeoutError
-
         self.proxy.change = change
         sender = self.sender(Client(self.proxy.url), on_signed=signed.append)
         # The time is over when the transaction has left, however slow this machine is.
-        with mock.patch("concurrent.futures.Future.result", side_effect=time_out):
+        with mock.patch("concurrent.futures.wait", side_effect=lambda *_: posted.wait(60)):
             with self.assertRaises(UndecidedError) as raised:
-                sender.send(self.pay)
+                sender.send(self.pay, timeout=1)
         future = sender.resume(signed[0])
         sender.stop()
         for error, code in ((raised.exception, "timeout"), (future.exception(), "stopped")):
             self.assertEqual((type(error), error.code, error.id), (UndecidedError, code, signed[0].id))
-            self.assertRegex(str(error), f"{error.id} may still be committed until height .*do not send a new one")
+            self.assertRegex(str(error), f"{error.id} may still be committed until height .*or look it up")
         self.sender(self.testnet.client()).resume(signed[0]).result()
         self.assertEqual((len(signed), self.balance()), (1, before + 1))
 
@@ -198,10 +300,10 @@ class SlipsTest(unittest.TestCase):
         self.proxy.change = lambda path, answer: old.setdefault(path, answer)
         for read in (*reads, Client.status):
             try:
-                read(Client(self.proxy.url))
+                read(Client(self.proxy.url, trust=trust, unverified=True))
             except RefusedError as error:
                 self.assertEqual(error.code, "not_found")
-        client = Client(self.url, trust=trust)
+        client = Client(self.url, trust=trust, unverified=True)
         height = self.sender(client).send(Transfer(payee, 1), Put("notes", key, b"")).height
         current, behind = client.nodes[0], Node(self.proxy.url)
         for at, read in enumerate(reads):
@@ -209,8 +311,8 @@ class SlipsTest(unittest.TestCase):
                 client.nodes = [behind]
                 for reader, options in [
                     (client, {}),
-                    (Client(self.proxy.url, trust=trust), {"min_height": height}),
-                    (Client(self.proxy.url, trust=trust, min_height=height), {}),
+                    (Client(self.proxy.url, trust=trust, unverified=True), {"min_height": height}),
+                    (Client(self.proxy.url, trust=trust, unverified=True, min_height=height), {}),
                 ]:
                     with self.assertRaises(UnreachableError) as raised:
                         read(reader, **options)
@@ -239,7 +341,7 @@ class SlipsTest(unittest.TestCase):
     def test_after_a_load_followers_fail_and_clients_go_on(self):
         before = self.balance()
         self.testnet.run("testnet", "save", "before")
-        clients = [Client(self.url), self.testnet.client()]
+        clients = [Client(self.url, unverified=True), self.testnet.client()]
         senders = [self.sender(client) for client in clients]
         for sender in senders * 5:
             height = sender.send(self.pay).height

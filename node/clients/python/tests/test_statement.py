@@ -79,7 +79,7 @@ class Statements(unittest.TestCase):
         self.assertEqual((own.complete, own.missing, own.unexplained, own.proven), (True, (), 0, PROVEN))
         collected = self.client.statement(self.dave)
         self.assertEqual((collected.opening, kinds(collected), collected.proven), (1_000_000, "fee fee fee", PROVEN))
-        believed = Client(*self.net.urls).statement(self.rich.address)
+        believed = Client(*self.net.urls, unverified=True).statement(self.rich.address)
         self.assertEqual((believed.opening, believed.complete, believed.proven), (2 * LARGE, True, UNPROVEN))
         with mock.patch("tintype.statement.LINES_MAX", 2), self.assertRaisesRegex(tintype.Error, "too_large"):
             self.client.statement(self.dave)

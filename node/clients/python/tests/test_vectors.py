@@ -8,8 +8,9 @@ from typing import Any
 
 from tintype import Operation, TransactionDetail, action_of
 from tintype.blocks import LightBlock
-from tintype.codec import decode
+from tintype.codec import decode, from_json
 from tintype.genesis import Genesis
+from tintype.inclusion import Inclusion
 from tintype.light import TooFar, TrustedHeader
 from tintype.tree import Entry, verify_proof, verify_range
 
@@ -68,6 +69,15 @@ class VectorsTest(unittest.TestCase):
             }
 
         self.check("range-proofs.json", result)
+
+    def test_inclusions(self) -> None:
+        for vector in load("inclusions.json")["vectors"]:
+            with self.subTest(name=vector["name"]):
+                try:
+                    root = from_json(Inclusion, vector["inclusion"]).root(vector["id"])
+                except ValueError:
+                    root = None
+                self.assertEqual(root == vector["transactions_root"], vector["valid"])
 
     def test_light_blocks(self) -> None:
         document = load("light-blocks.json")

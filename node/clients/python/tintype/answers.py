@@ -313,8 +313,8 @@ class TransactionStatus:
     fee: U64 | None = field(default=None, compare=False)
     """Not proven, and `None` like `movements`."""
     repeated: bool = field(default=False, kw_only=True)
-    """Whether a sender found its reference applied by this earlier transaction. If no node has the block
-    any more, `block_hash` and `index` are `None`."""
+    """Whether this is the transaction of an earlier call: one with the same reference, or an identical one that
+    ended undecided. If no node has the block of a reference any more, `block_hash` and `index` are `None`."""
 
     def __post_init__(self) -> None:
         if self.transaction is not None and self.transaction.id != self.id:

@@ -1,15 +1,15 @@
-"""Compares how far the nodes are, and chooses the error to raise if all of them fail."""
+"""Chooses the node to ask, by how far the nodes are, and the error to raise if all of them fail."""
 
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
 from .credentials import DENIED
 from .errors import Error, UnreachableError
 from .marks import BehindError, BlockMark
-from .node import Node, api_path
+from .node import Node, api_path, waiting_once
 
 # A node may be paused, and then does not refuse the connection.
 PROBE_SECONDS = 1.5
@@ -34,6 +34,46 @@ class _Standing(NamedTuple):
     def rank(self) -> tuple[bool, int, bool]:
         """Of two nodes, the one with the greater rank answers better."""
         return self.has_whole_chain, self.height, self.is_current
+
+
+class NodeChoice:
+    """The nodes of a client, and the one with which its requests begin."""
+
+    def __init__(self, nodes: list[Node]) -> None:
+        self.nodes = nodes
+        self._first = 0
+        # The node that was last found to be current, and until when that holds.
+        self._current = (0, 0.0)
+
+    @property
+    def first(self) -> Node:
+        return self.nodes[self._first % len(self.nodes)]
+
+    def prefer_current(self) -> None:
+        current, until = self._current
+        if len(self.nodes) > 1 and (current != self._first or time.monotonic() > until):
+            self._first = newest_node(self.nodes, self._first % len(self.nodes))
+            self._current = (self._first, time.monotonic() + CURRENT_SECONDS)
+
+    @waiting_once()
+    def ask[T](self, request: Callable[[Node], T]) -> T:
+        problem: Error | None = None
+        first = self._first
+        for turn in range(first, first + len(self.nodes)):
+            # Requests that are made to verify the answer begin with this node, too.
+            self._first = turn % len(self.nodes)
+            node = self.nodes[self._first]
+            try:
+                return request(node)
+            except Error as error:
+                if "verified" in error.details:
+                    raise  # This is an answer: there is no such entry.
+                error.details["node"] = node.url
+                if problem is None or weight(error) > weight(problem):
+                    problem = error
+        assert problem is not None
+        self._first = first
+        raise problem
 
 
 def newest_node(nodes: Sequence[Node], first: int) -> int:

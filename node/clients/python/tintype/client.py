@@ -5,14 +5,18 @@ The file is long because it is one public class, with a method for each kind of 
 
 from __future__ import annotations
 
+import copy
 import json
+import math
 import re
-import time
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
-from functools import lru_cache, partial
-from typing import TypeVar
+from datetime import timedelta
+from functools import partial
+from typing import Protocol, TypeVar
+from weakref import WeakSet
 
+from .age import DEFAULT_MAX_AGE_SECONDS, AgeLimit
 from .answers import (
     Account,
     Block,
@@ -26,37 +30,44 @@ from .answers import (
     TransactionStatus,
 )
 from .blocks import LightBlock
-from .choice import CURRENT_SECONDS, newer_nodes, newest_node, weight
+from .choice import NodeChoice, newer_nodes
 from .codec import U64, Address
 from .errors import Error, InputError, NotVerifiedError, RefusedError, error_from
 from .events import follow_blocks, mark_after
 from .floor import HeightFloor
 from .genesis import Genesis
 from .history import History, join_pages, read_despite_pruning
+from .inclusion import get_with_proof
 from .inputs import checked, checked_hash, checked_height, checked_key
 from .key_range import KeyRange, RecordRange
 from .light import Checkpoint
 from .marks import BehindError, BlockMark, check_reached, head_from, read_head, read_light_block
 from .meaning import programs_of, uses_programs
-from .node import REQUEST_SECONDS, Node, api_path, nodes_at, waiting_once
+from .node import Node, api_path, nodes_at, waiting_once
 from .programs import checked_method, checked_name, is_program, program_address, query_arguments
-from .proof_checker import HASH_DIGITS_MIN, Document, Page, ProofChecker, checking, read_unproven
-from .receipts import Program, QueryResult, Receipt, query_result, reading, receipt_in
+from .proof_checker import HASH_DIGITS_MIN, Document, Page, ProofChecker, ProvenTransaction, checking, read_unproven
+from .receipts import Program, QueryResult, Receipt, query_result, reading
 from .references import AppliedReference, Unit, is_absence, read_reference, read_unit
 from .save_proof import ProofSource, reader_of
 from .saved_proof import verify_answer
 from .statement import Moment, Statement, StatementReader
-from .transactions import Parameters, Transaction
+from .transactions import Parameters
 
 T = TypeVar("T")
 L = TypeVar("L", Account, Space, Record)
 Segments = tuple[str | bytes, ...]
 
 PAGE_ITEMS = 1000
-# Each transaction may need a request for its block.
+# Each transaction may have a header to verify, and a caller often wants only the newest.
 PAGE_TRANSACTIONS = 20
 # The first digits of an address. A longer text may be a damaged secret, and nodes repeat it.
 ADDRESS_START = re.compile("[0-9a-fA-F]{8,32}")
+
+
+class _Notes(Protocol):
+    """What a sender remembers of calls whose results have not reached their callers."""
+
+    def forget_transaction(self, id: str) -> None: ...
 
 
 class Client:
@@ -66,9 +77,9 @@ class Client:
     begin with that one, unless it is behind the others.
     Answers about the latest state never go back in time, also when another node gives them.
     They include what was sent through this client, and have at least the height `min_height`. If no
-    node gets there in time, the error is `behind`.
+    node gets there in time, or the newest block is older than `max_age`, the error is `behind`.
 
-    With `trust`, every answer is verified with its proof. One that is not proven raises `NotVerifiedError`. What does
+    Every answer is verified with its proof, from `trust`. One that is not proven raises `NotVerifiedError`. What does
     not exist raises `RefusedError` with the code `not_found`, which is proven, too.
     """
 
@@ -78,19 +89,32 @@ class Client:
         trust: Genesis | Checkpoint | None = None,
         min_height: int | None = None,
         token: str | Mapping[str, str | None] | None = None,
+        max_age: float | timedelta = DEFAULT_MAX_AGE_SECONDS,
+        unverified: bool = False,
     ) -> None:
         """`urls` are those of nodes of one chain, such as `localhost:26001`. A `USER:PASSWORD@` in one is for its
-        proxy. `token` is that of the only node, or has one for each URL."""
+        proxy. `token` is that of the only node, or has one for each URL. `max_age` is in seconds. Without `trust`,
+        reads need `unverified=True`, and then return whatever a node says."""
         if not urls:
             raise InputError("malformed", "give the URL of at least one node")
-        self.nodes = nodes_at(urls, token)
+        self._choice = NodeChoice(nodes_at(urls, token))
         self.checker = ProofChecker(trust, self._light_block, self._light_block_or_later)
         self._min_height = checked_height(min_height, "min_height") or 0
         self._floor = HeightFloor(self.checker)
-        self._first = 0
-        # The node that was last found to be current, and until when that holds.
-        self._current = (0, 0.0)
-        self._last_block: Block | None = None
+        self._age = AgeLimit(max_age, trust)
+        self._may_believe = checked(bool, unverified, "`unverified`")
+        # The notes of the senders that use this client.
+        self._notes: WeakSet[_Notes] = WeakSet()
+        # Without trust: what these senders verify with.
+        self._of_senders: tuple[str, ProofChecker, HeightFloor] | None = None
+
+    @property
+    def nodes(self) -> list[Node]:
+        return self._choice.nodes
+
+    @nodes.setter
+    def nodes(self, nodes: list[Node]) -> None:
+        self._choice.nodes = nodes
 
     def status(self) -> Status:
         """The status of a node that answers."""
@@ -101,7 +125,7 @@ class Client:
         trust = self.checker.trust
         if isinstance(trust, Genesis):
             return trust.chain_id
-        return self.status().chain_id if trust is None else self.block().header.chain
+        return self.status().chain_id if trust is None else self._without_age_limit().block().header.chain
 
     def account(self, address: str, *, height: int | None = None, min_height: int | None = None) -> Account:
         address = checked(Address, address, "the address")
@@ -120,10 +144,7 @@ class Client:
     def reference(
         self, account: str, text: str, *, height: int | None = None, min_height: int | None = None
     ) -> AppliedReference:
-        """The transaction that an account has applied under a reference. Raises `not_found` if there is none.
-
-        This does not cover payment lists, which record a reference only with `tx pay --reference-column`.
-        """
+        """The transaction that an account has applied under a reference. Raises `not_found` if there is none."""
         return read_reference(partial(self.record, height=height, min_height=min_height), account, text)
 
     def unit(self, *, height: int | None = None, min_height: int | None = None) -> Unit | None:
@@ -197,6 +218,7 @@ class Client:
         path = api_path(*segments, arguments=query_arguments(arguments), caller=caller)
 
         def read(node: Node, floor: int) -> QueryResult:
+            self._current_head(node)
             answer = query_result(node.get(path))
             height = answer.details["height"] if isinstance(answer, Error) else answer.height
             if height < floor:
@@ -209,22 +231,15 @@ class Client:
 
     def receipt(self, id: str, *, min_height: int | None = None) -> Receipt:
         """The result, events and fuel of a transaction with programs. Its block proves them."""
-        status = self.transaction(id, min_height=min_height)
-        operations = status.transaction.operations if status.transaction else ()
-        if status.id is None or status.height is None or (operations and not uses_programs(operations)):
-            why = "it is in no block" if status.height is None else "it uses no program"
-            raise RefusedError("not_found", f"the transaction has no receipt: {why}", "", {"id": status.id})
-        return self._receipt(status.id, self._block_of(status))
 
-    def _receipt(self, id: str, block: Block) -> Receipt:
-        def read(node: Node, floor: int) -> Receipt:
-            check_reached(node, floor)
-            with reading():
-                name = checked_hash(node.get(api_path("transactions", id))["receipt"]["page"], "the page")
-                page = Transaction.decode(bytes.fromhex(node.get(api_path("transactions", name))["transaction"]))
-            return receipt_in(page, block.transactions, id, block.height, block.verified)
+        def receipt_of(status: TransactionStatus, proven: ProvenTransaction | None) -> Receipt:
+            if proven is None or (status.transaction and not uses_programs(status.transaction.operations)):
+                why = "it is in no block" if proven is None else "it uses no program"
+                details = {"id": status.id, "verified": status.verified}
+                raise RefusedError("not_found", f"the transaction has no receipt: {why}", "", details)
+            return proven.receipt()
 
-        return self._ask_current(read, block.height)
+        return self._look_up(id, min_height, receipt_of, needs_proof=True)
 
     def parameters(self, *, height: int | None = None, min_height: int | None = None) -> Parameters:
         return self._read(self.checker.parameters, ("parameters",), height, min_height)
@@ -233,6 +248,7 @@ class Client:
         """Whether the network is private, and its members. This is the word of a node."""
 
         def read(node: Node, floor: int) -> Members:
+            self._current_head(node)
             answer = read_unproven(Members, document := node.get(api_path("members")))
             if answer.height < floor:
                 raise BehindError.at(node, answer.height, floor)
@@ -245,6 +261,7 @@ class Client:
         """The block with this height, or with this hash or first digits of a hash. With `details`, also has the
         transactions."""
         name = checked_hash(name, "the block") if isinstance(name, str) else checked(U64, name, "the height")
+        self._require_trust()
         path = api_path("blocks", name, details="true" if details else None)
 
         def read(node: Node, floor: int) -> Block:
@@ -255,37 +272,47 @@ class Client:
                 if block.height < floor:
                     raise BehindError.at(node, block.height, floor)
                 self._floor.rise(block.height, BlockMark.of(block.header))
+                self._age.check(node, block.height, block.time)
             return block
 
         return self._ask_current(read, min_height)
 
     def transaction(self, id: str, *, min_height: int | None = None) -> TransactionStatus:
         """What happened to a transaction. This is verified only if it is in a block."""
-        id = checked_hash(id, "the id")
+        return self._look_up(id, min_height, lambda status, _: status, needs_proof=self.checker.trust is not None)
 
-        def read(node: Node, floor: int) -> TransactionStatus:
-            check_reached(node, floor)
-            status = read_unproven(TransactionStatus, node.get(api_path("transactions", id)))
+    def _look_up(
+        self,
+        id: str,
+        min_height: int | None,
+        result_of: Callable[[TransactionStatus, ProvenTransaction | None], T],
+        needs_proof: bool,
+    ) -> T:
+        id = checked_hash(id, "the id")
+        self._require_trust()
+
+        def read(node: Node, floor: int) -> T:
+            head, path = head_from(node, floor), api_path("transactions", id)
+            try:
+                answer = get_with_proof(node, path) if needs_proof else node.get(path)
+            except RefusedError as error:
+                if error.code == "not_found":
+                    self._age.check(node, head.height, head.block_time)
+                raise
+            status = read_unproven(TransactionStatus, answer)
             if not (status.id or "").startswith(id):
                 raise NotVerifiedError(
                     "verification_failed", f"{node.url} answered about another transaction", "ask another node"
                 )
-            return self.confirm(status)
+            if not needs_proof or (status.height is None and status.status != "committed"):
+                return result_of(status, None)
+            proven = self.checker.included(answer, id)
+            result = result_of(proven.status, proven)
+            for notes in list(self._notes) if proven.status.verified else ():
+                notes.forget_transaction(proven.status.id or "")
+            return result
 
         return self._ask_current(read, min_height)
-
-    def confirm(self, status: TransactionStatus) -> TransactionStatus:
-        """Verifies that a transaction is in its block, if the client has `trust`."""
-        if status.height is None or self.checker.trust is None:
-            return status
-        return self.checker.transaction(status, self._block_of(status))
-
-    def _block_of(self, status: TransactionStatus) -> Block:
-        # The last block is kept, because a sender has many transactions in one block.
-        block = self._last_block
-        if block is None or block.hash != status.block_hash:
-            block = self._last_block = self.block(status.height or 0)
-        return block
 
     def history(
         self,
@@ -300,7 +327,7 @@ class Client:
         """The transactions of an account, or those that changed a space or one of its records, newest first.
 
         What one node lacks comes from the others, and `complete` says whether any blocks are `missing`. Each
-        transaction is verified with its block. Only those before a `Checkpoint` cannot be, and have
+        transaction is verified with its path. Only those before a `Checkpoint` cannot be, and have
         `verified=False`. That no transaction is missing is the word of a node. `past` adds the
         chains that this one continues. With only `space`, `failed` adds the failed calls of its program.
         """
@@ -314,16 +341,13 @@ class Client:
         of: list[str | bytes] = ["accounts", account] if account is not None else ["spaces", space or ""]
         if key is not None:
             of += ["records", key]
-        trust = self.checker.trust
+        self._require_trust()
 
-        def verify(detail: TransactionDetail, block_at: Callable[[int], Block]) -> TransactionDetail:
-            if trust is None or (isinstance(trust, Checkpoint) and detail.height < trust.height):
-                return detail
-            detail = self.checker.detail(detail, block_at(detail.height))
-            is_about = detail.is_about(account, space, key)
+        def relevant(detail: TransactionDetail, receipt: Callable[[], Receipt]) -> TransactionDetail:
+            is_about = not detail.verified or detail.is_about(account, space, key)
             is_about |= failed and key is None and space in programs_of(detail.transaction.operations)
             if not is_about and uses_programs(detail.transaction.operations):
-                is_about = self._receipt(detail.id, block_at(detail.height)).is_about(account, space, key)
+                is_about = receipt().is_about(account, space, key)
             if not is_about:
                 raise NotVerifiedError(
                     "verification_failed", f"transaction {detail.id} belongs to another history", "ask another node"
@@ -333,17 +357,20 @@ class Client:
         def read_from(node: Node, before: str | None, floor: int = 0) -> HistoryPage:
             wanted = {"past": "true" if past else None, "failed": "true" if failed else None}
             path = api_path(*of, "transactions", before=before, limit=PAGE_TRANSACTIONS, **wanted)
-            page = read_unproven(HistoryPage, node.get(path))
+            is_believed = self.checker.trust is None
+            page = read_unproven(HistoryPage, answer := node.get(path) if is_believed else get_with_proof(node, path))
             if page.to_height < floor:
                 raise BehindError.at(node, page.to_height, floor)
-            # Neighbours in a history are often in one block.
-            block_at = lru_cache(maxsize=1)(self.block)
-            return replace(page, transactions=tuple(verify(detail, block_at) for detail in page.transactions))
+            if is_believed:
+                return page
+            return replace(
+                page, transactions=tuple(relevant(*item) for item in self.checker.history_page(page, answer))
+            )
 
         def read_page(before: str | None) -> HistoryPage:
             def read(node: Node, floor: int) -> HistoryPage:
                 # The index of a history can lag behind the node's blocks.
-                head = read_head(node).height if before is None else 0
+                head = self._current_head(node).height if before is None else 0
                 first = read_despite_pruning(partial(read_from, floor=floor), node, before)
                 return join_pages(first, before, head, [one for one in self.nodes if one is not node], read_from)
 
@@ -360,7 +387,8 @@ class Client:
         `2026-03` or `2026-03-31T18:00+02:00`. If a node lacks a part, the others are asked. Lines that
         contradict the balances raise `NotVerifiedError`, and more than a million raise `too_large`.
         """
-        reader = StatementReader(self.checker, checked(Address, account, "the account"), since, until)
+        reader = StatementReader(self.checker, self._age, checked(Address, account, "the account"), since, until)
+        self._require_trust()
 
         def read(node: Node, floor: int) -> Statement:
             check_reached(node, floor)
@@ -393,14 +421,15 @@ class Client:
         height, trust = checked_height(height, "height"), self.checker.trust
         if height is not None and (transaction, block) != (None, None):
             raise InputError("malformed", "a transaction and a block take no `height`")
+        self._require_trust()
         is_latest = height is None and transaction is None and block in (None, "latest")
 
         def read(node: Node, floor: int) -> str:
             # Without the trusted genesis, the node's own only selects the headers.
-            genesis = trust if isinstance(trust, Genesis) else Genesis(json.dumps(node.get(api_path("genesis"))))
+            genesis = trust if isinstance(trust, Genesis) else _read_genesis(node)
             source = ProofSource(node, genesis, height)
             with reading(), checking():
-                text = source.with_trust_path(read_document(source))
+                text = source.text_of(read_document(source))
             proof = verify_answer(text, genesis)
             if height not in (None, proof.height):
                 message = f"{node.url} answered for another height than requested"
@@ -409,6 +438,8 @@ class Client:
                 raise BehindError.at(node, proof.height, floor)
             if isinstance(trust, Checkpoint) and self.block(proof.height).hash != proof.block_hash:
                 raise NotVerifiedError("verification_failed", f"{node.url} runs another chain", "ask another node")
+            if is_latest:
+                self._age.check(node, proof.height, proof.time)
             return text
 
         return self._ask_current(read, min_height)
@@ -447,37 +478,53 @@ class Client:
         head = self._ask_current(head_from)
         return follow_blocks(self.nodes, head.height + 1, query, head)
 
-    @waiting_once()
     def ask(self, request: Callable[[Node], T]) -> T:
         """Returns the answer of the first node that has one."""
-        problem: Error | None = None
-        first = self._first
-        for turn in range(first, first + len(self.nodes)):
-            # Requests that are made to verify the answer begin with this node, too.
-            self._first = turn % len(self.nodes)
-            node = self.nodes[self._first]
-            try:
-                return request(node)
-            except Error as error:
-                if "verified" in error.details:
-                    raise  # This is an answer: there is no such entry.
-                error.details["node"] = node.url
-                if problem is None or weight(error) > weight(problem):
-                    problem = error
-        assert problem is not None
-        self._first = first
-        raise problem
+        return self._choice.ask(request)
 
     def advance_to(self, height: int) -> None:
         """From now on, answers about the latest state have at least this height."""
         self._floor.rise(checked(U64, height, "the height"))
 
+    def _for_sender(self, chain: str) -> Client:
+        """This client without an age limit. If it has no trust, the result trusts the genesis with this chain id."""
+
+        def read(node: Node) -> Genesis:
+            if (genesis := _read_genesis(node)).chain_id != chain:
+                raise NotVerifiedError("verification_failed", f"{node.url} runs another chain", "ask another node")
+            return genesis
+
+        own = self._without_age_limit()
+        if self.checker.trust is None:
+            known = self._of_senders
+            if known is None or known[0] != chain:
+                checker = ProofChecker(self.ask(read), self._light_block, self._light_block_or_later)
+                known = self._of_senders = chain, checker, HeightFloor(checker)
+            _, own.checker, own._floor = known
+        return own
+
+    def _without_age_limit(self) -> Client:
+        own = copy.copy(self)
+        own._age, own._notes = AgeLimit(math.inf, None), WeakSet()
+        return own
+
+    def _require_trust(self) -> None:
+        if self.checker.trust is None and not self._may_believe:
+            help = (
+                "create the client with `trust=tintype.Genesis.load(path)` and the chain's genesis.json from a source "
+                "that you trust, or with `unverified=True` to believe the nodes"
+            )
+            raise NotVerifiedError("unverified", "cannot verify answers: the client has no root of trust", help)
+
+    def _current_head(self, node: Node) -> BlockMark:
+        """Comes before an answer that has no header. Like that answer, the head is the node's word."""
+        head = read_head(node)
+        self._age.check(node, head.height, head.block_time)
+        return head
+
     def _ask_current(self, request: Callable[[Node, int], T], min_height: int | None = None) -> T:
         lowest = max(self._min_height, checked_height(min_height, "min_height") or 0)
-        current, until = self._current
-        if len(self.nodes) > 1 and (current != self._first or time.monotonic() > until):
-            self._first = newest_node(self.nodes, self._first % len(self.nodes))
-            self._current = (self._first, time.monotonic() + CURRENT_SECONDS)
+        self._choice.prefer_current()
         return self._floor.wait_for(self.ask, request, lowest)
 
     @waiting_once()
@@ -517,7 +564,7 @@ class Client:
                 raise
             absence = error
         absent_at = absence.details["height"]
-        for node in newer_nodes(self.nodes, self.nodes[self._first % len(self.nodes)], absent_at):
+        for node in newer_nodes(self.nodes, self._choice.first, absent_at):
             try:
                 return self._ask_one(node, read, absent_at + 1)
             except Error as error:
@@ -542,6 +589,7 @@ class Client:
         height = checked_height(height, "height")
         if height is not None and height < (checked_height(min_height, "min_height") or 0):
             raise InputError("malformed", "`height` is below `min_height`", "give only one of them")
+        self._require_trust()
         path = api_path(*segments, height=height, proof="true", **query)
 
         def read(node: Node, floor: int) -> T:
@@ -556,13 +604,19 @@ class Client:
                     "verification_failed", f"{node.url} answered for another height than requested", "ask another node"
                 )
             mark = BlockMark.of(state.header) if state.header and state.certificate else None
+
+            def accept() -> None:
+                self._floor.rise(state.height, mark)
+                if height is None:
+                    self._age.check(node, state.height, mark.block_time if mark else None)
+
             try:
                 answer = check(document)
             except RefusedError:
                 # That there is no such entry is an answer, too.
-                self._floor.rise(state.height, mark)
+                accept()
                 raise
-            self._floor.rise(state.height, mark)
+            accept()
             return answer
 
         return read
@@ -587,6 +641,12 @@ class Client:
         except Error:
             # Earlier releases refuse the parameter. The caller reports the block that is missing.
             return None
+
+
+def _read_genesis(node: Node) -> Genesis:
+    document = node.get(api_path("genesis"))
+    with reading():
+        return Genesis(json.dumps(document))
 
 
 def _checked_subject(

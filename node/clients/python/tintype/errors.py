@@ -39,7 +39,7 @@ class InputError(Error, ValueError, TypeError):
 
 
 class UndecidedError(Error):
-    """The transaction may be committed, now or later. Sending a new one could apply it twice."""
+    """The transaction may be committed, now or later. An identical call of the same sender continues it."""
 
 
 class RefusedError(Error):

@@ -3,10 +3,8 @@
 import threading
 import time
 from collections.abc import Callable
-from contextlib import suppress
 from functools import partial
 
-from .answers import TransactionStatus
 from .errors import Error, NotVerifiedError
 from .forks import reset_after_fork
 from .marks import BehindError, BlockMark, read_head, read_light_block, read_mark
@@ -17,8 +15,6 @@ from .proof_checker import ProofChecker
 # takes milliseconds. A chain that went back shows it with its next block, which takes a second.
 CATCH_UP_SECONDS = 5.0
 CATCH_UP_POLL_SECONDS = 0.02
-# A sender waits for the header of its block, and can do without it.
-HEADER_SECONDS = 1.0
 
 
 class HeightFloor:
@@ -44,19 +40,6 @@ class HeightFloor:
             self._height = max(self._height, height)
             if mark is not None and (self._mark is None or mark.height >= self._mark.height):
                 self._mark = mark
-
-    def rise_to_commit(self, status: TransactionStatus, chain_id: str, node: Node) -> None:
-        """Lets later reads include a transaction that this node has in a block."""
-        height, known, mark = status.height or 0, self._mark, None
-        # With trust, the checker has verified the block and knows its time.
-        if self._checker.trust is None and (known is None or known.height < height):
-            mark = BlockMark(chain_id, height, status.block_hash, None)
-            # The transaction is decided, so this may not fail. Without the time, a chain that goes
-            # back is noticed when it reaches this height again.
-            with suppress(Error):
-                header = read_light_block(node, height, HEADER_SECONDS).header
-                mark = BlockMark.of(header) if header.hash == status.block_hash else mark
-        self.rise(height, mark)
 
     def wait_for[T](self, ask: Callable[[Callable[[Node], T]], T], request: Callable[[Node, int], T], lowest: int) -> T:
         """Repeats `ask`, which tries all nodes, while some are behind the floor or `lowest`.

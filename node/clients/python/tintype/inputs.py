@@ -33,7 +33,7 @@ def only_seeds(digits: str) -> str | None:
 
 def checked(kind: Any, value: object, name: str, roles: Roles = only_seeds) -> Any:
     """A copy of a value of a type of `codec`. Raises `InputError`, in which it is called `name`."""
-    origin, parts = typing.get_origin(kind), typing.get_args(kind)
+    origin, parts = _shape(kind)
     if origin is Annotated:
         return _integer(value, parts[1], name) if parts[0] is int else _hex(value, parts, name, roles)
     if origin is tuple:
@@ -139,6 +139,11 @@ def _items(kind: Any, value: object, name: str, roles: Roles) -> tuple[Any, ...]
     if not isinstance(value, Collection) or isinstance(value, str | _Binary):
         raise wrong_type(name, "a tuple or a list", value, "write a single item as `(item,)`")
     return tuple(checked(kind, item, f"item {at} of {name}", roles) for at, item in enumerate(value, start=1))
+
+
+@cache
+def _shape(kind: Any) -> tuple[Any, tuple[Any, ...]]:
+    return typing.get_origin(kind), typing.get_args(kind)
 
 
 @cache

@@ -5,6 +5,7 @@ from __future__ import annotations
 import copy
 import hashlib
 import os
+from collections import OrderedDict
 from contextlib import suppress
 from pathlib import Path
 from weakref import WeakValueDictionary
@@ -27,6 +28,9 @@ ADDRESS, PUBLIC_KEY, SEED = "an address", "a public key", "the seed of a secret 
 # The keys that this program holds, by the hex of each of their parts. It is weak, so that a key
 # which the program drops is gone.
 _held: WeakValueDictionary[str, SecretKey] = WeakValueDictionary()
+# The addresses of the keys that this program has created or loaded, also if it has dropped them. Oldest first.
+_made: OrderedDict[str, None] = OrderedDict()
+MADE_MAX = 100_000
 
 
 class SecretKey:
@@ -45,6 +49,9 @@ class SecretKey:
         self._key, account = _read(seed, "the text", passphrase)
         self.public_key: str = self._key.public_key().public_bytes_raw().hex()
         self._set_account(account)
+        _made[address_of(self.public_key)] = None
+        if len(_made) > MADE_MAX:
+            _made.popitem(last=False)
 
     def _set_account(self, account: str) -> None:
         self.address: str = account
@@ -150,6 +157,11 @@ def role_in_this_program(digits: str) -> str | None:
     """Which part of a key that the program holds these lower-case hex digits are, if any."""
     key = _held.get(digits)
     return None if key is None else key._parts()[digits]
+
+
+def was_made_here(address: str) -> bool:
+    """Whether this program has had the key of this address, so that its hex has no typo."""
+    return address in _made
 
 
 def address_of(public_key: str) -> str:

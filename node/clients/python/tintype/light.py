@@ -7,7 +7,6 @@ header half-way is verified first. The headers of the chains that a genesis cont
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from dataclasses import dataclass
 
@@ -24,11 +23,6 @@ from .blocks import (
 from .errors import InputError
 from .forms import hex_of_32_bytes
 from .genesis import Genesis, Predecessor
-
-# How far a header may be ahead of the local clock.
-CLOCK_DRIFT_MS_MAX = 60_000
-# A header can claim any time, but not every system can format a later one than this.
-_YEAR_3000 = 32_503_680_000
 
 
 class Unproven(ValueError):
@@ -140,12 +134,6 @@ def follow(
     pending = [target]
     while pending:
         block = pending[-1]
-        if block.header.time > time.time() * 1000 + CLOCK_DRIFT_MS_MAX:
-            until = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(min(block.header.time // 1000, _YEAR_3000)))
-            raise Unproven(
-                f"the header of height {block.header.height} is from the future; if this computer's clock is right, "
-                f"the validators' clocks were ahead, and answers cannot be verified until about {until}"
-            )
         try:
             trusted = trusted.verify(block)
             pending.pop()

@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from .blocks import Header, LightBlock
 from .codec import U64, Hash
 from .errors import Error, UnreachableError
-from .node import REQUEST_SECONDS, Node, api_path
+from .node import Node, api_path
 from .proof_checker import read_unproven
 
 
@@ -48,8 +48,8 @@ def read_head(node: Node) -> BlockMark:
     return read_unproven(BlockMark, node.get(api_path("status")))
 
 
-def read_light_block(node: Node, height: int, seconds: float = REQUEST_SECONDS) -> LightBlock:
-    return read_unproven(LightBlock, node.get(api_path("light", height), seconds))
+def read_light_block(node: Node, height: int) -> LightBlock:
+    return read_unproven(LightBlock, node.get(api_path("light", height)))
 
 
 def read_mark(node: Node, head: BlockMark, height: int) -> BlockMark:

@@ -353,6 +353,12 @@ def with_reference(operations: tuple[Operation, ...], text: str) -> tuple[Operat
     return (*own, text_put(Reference(text)), *operations[len(own) :])
 
 
+def without_salt(operations: tuple[Operation, ...]) -> tuple[Operation, ...]:
+    if not operations or not isinstance(operations[-1], Put):
+        return operations
+    return (*_without(operations, SignFor, Salt), *operations[len(_without(operations, SignFor)) :])
+
+
 def with_salt(operations: tuple[Operation, ...], salt: bytes) -> tuple[Operation, ...]:
     """Replaces an earlier salt."""
     account = operations[len(_without(operations, SignFor)) :]

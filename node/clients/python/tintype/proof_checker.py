@@ -10,11 +10,13 @@ from __future__ import annotations
 import dataclasses
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
+from functools import partial
 from typing import Any, TypeVar
 
 from .answers import (
     Account,
     Block,
+    HistoryPage,
     ListedAccounts,
     ListedSpaces,
     Record,
@@ -54,8 +56,10 @@ from .entries import (
 )
 from .errors import Error, NotVerifiedError, RefusedError, error_from
 from .genesis import Genesis
+from .inclusion import Inclusion
 from .inputs import checked, checked_key, wrong_type
 from .light import Checkpoint, Past, TrustedHeader, Unproven, UnsupportedProtocol, check_protocol, follow
+from .receipts import Receipt, receipt_in
 from .transactions import Parameters, Transaction
 from .tree import Entry, verify_proof, verify_range
 
@@ -68,11 +72,36 @@ Document = Mapping[str, Any]
 # on the last page.
 Page = tuple[list[A], str | None]
 
+# A transaction of a history, and a function that returns its receipt.
+HistoryItem = tuple[TransactionDetail, Callable[[], Receipt]]
+
 # The fields `height` and `verified` of an answer.
 Source = dict[str, Any]
 
 # Fewer digits of a block's name are always a height.
 HASH_DIGITS_MIN = 8
+# How many verified headers a checker remembers besides the newest.
+HEADERS_MAX = 256
+
+
+@dataclasses.dataclass(frozen=True)
+class CertifiedHeader:
+    header: Header
+    certificate: Certificate
+
+
+@dataclasses.dataclass(frozen=True)
+class ProvenTransaction:
+    """A transaction whose path leads to a header."""
+
+    status: TransactionStatus
+    header: Header
+    page: Transaction | None
+    """The page with its receipt, if it uses programs."""
+
+    def receipt(self) -> Receipt:
+        status = self.status
+        return _receipt(self.page, status.index or 0, status.id or "", self.header.height, status.verified)
 
 
 class ProofChecker:
@@ -98,6 +127,7 @@ class ProofChecker:
         self._fetch_or_later = fetch_or_later
         # Verified headers: the one that trust starts from, and the newest one.
         self._trusted: tuple[TrustedHeader, ...] = ()
+        self._verified: set[Header] = set()
         self._past: Past | None = None
         if isinstance(trust, Genesis):
             self._trusted = (TrustedHeader.from_genesis(trust),)
@@ -112,7 +142,7 @@ class ProofChecker:
 
     def forget(self) -> None:
         """Forgets the verified headers. After a chain went back, they contradict its new blocks."""
-        self._trusted = self._trusted[:1]
+        self._trusted, self._verified = self._trusted[:1], set()
 
     def header(self, block: LightBlock) -> None:
         """Raises `NotVerifiedError` unless the header belongs to the trusted chain."""
@@ -203,16 +233,57 @@ class ProofChecker:
             _check(matches, "it does not match its header")
             _check(ids_hash == header.transaction_ids, "it has other transactions than its header")
             _check(root == header.transactions_root, "it has other outcomes than its header")
-            if may_be_past and self._past and header.height <= self._past.continues.height:
-                self._past.verify(header)
-            elif self.trust is not None:
-                self._verify_header(header, block.certificate)
+            self._verify_block_header(header, block.certificate, may_be_past)
             if block.transactions_detail is None:
                 return block
             places = [detail.index for detail in block.transactions_detail]
             _check(places == list(range(len(block.transactions))), "its details are of other transactions")
             details = tuple(self.detail(detail, block) for detail in block.transactions_detail)
             return dataclasses.replace(block, transactions_detail=details)
+
+    def included(self, document: Document, id: str) -> ProvenTransaction:
+        """A transaction that was requested with `proof=true`, and whose id begins with `id`."""
+        with checking():
+            status = read_unproven(TransactionStatus, document)
+            if any(document.get(name) is None for name in ("inclusion", "header", "certificate")):
+                raise Unproven("it has no proof that the transaction is in a block")
+            _check_protocol_of(document, may_be_past=True)
+            certified, inclusion = from_json(CertifiedHeader, document), from_json(Inclusion, document["inclusion"])
+            header = certified.header
+            _check(status.id is not None and status.id.startswith(id), "it is about another transaction")
+            inclusion.verify(status.id or "", header)
+            self._verify_block_header(header, certified.certificate)
+            place = (status.height, status.block_hash, document.get("state_root"), status.index)
+            expected = (header.height, header.hash, header.state_root, inclusion.index)
+            _check(place == expected, "the transaction is in another block or position")
+            status = _with_outcome(status, inclusion.outcome, header, self.trust is not None)
+            return ProvenTransaction(status, header, inclusion.verified_page(header))
+
+    def history_page(self, page: HistoryPage, document: Document) -> list[HistoryItem]:
+        """Verifies the items of a page with the proofs in its `document`. Items before a checkpoint stay unverified."""
+        with checking():
+            saved = from_json(tuple[CertifiedHeader, ...], document.get("headers"))
+            headers = {one.header.height: one for one in saved}
+            items = zip(page.transactions, document.get("transactions") or (), strict=True)
+            return [self._history_item(detail, item, headers.get(detail.height)) for detail, item in items]
+
+    def _history_item(
+        self, detail: TransactionDetail, item: Document, certified: CertifiedHeader | None
+    ) -> HistoryItem:
+        page = None
+        if not isinstance(self.trust, Checkpoint) or detail.height >= self.trust.height:
+            if not isinstance(item, dict) or item.get("inclusion") is None:
+                raise Unproven(f"it has no proof of transaction {detail.id}")
+            if certified is None:
+                raise ValueError("a transaction is in none of its blocks")
+            header, inclusion = certified.header, from_json(Inclusion, item["inclusion"])
+            inclusion.verify(detail.id, header)
+            self._verify_block_header(header, certified.certificate)
+            expected = (inclusion.index, header.time, inclusion.outcome)
+            _check((detail.index, detail.time, detail.outcome) == expected, "a transaction does not match its block")
+            transaction, page = _as_executed(detail.transaction, header), inclusion.verified_page(header)
+            detail = dataclasses.replace(detail, transaction=transaction, verified=self.trust is not None)
+        return detail, partial(_receipt, page, detail.index, detail.id, detail.height, detail.verified)
 
     def transaction(self, status: TransactionStatus, block: Block) -> TransactionStatus:
         """Checks that a transaction is in a block with this result. Returns the status as verified if the block is."""
@@ -221,11 +292,7 @@ class ProofChecker:
             is_same_block = (status.height, status.block_hash) == (block.height, block.hash)
             _check(is_same_block, "the transaction is in another block")
             _check(block.transactions[at : at + 1] == (status.id,), "the transaction is not in the block")
-            outcome = block.outcomes[at]
-            expected = ("committed", None) if outcome == "applied" else ("failed", outcome)
-            _check((status.status, status.code) == expected, "the transaction has another result")
-            transaction = _as_executed(status.transaction, block) if status.transaction else None
-            return dataclasses.replace(status, transaction=transaction, verified=block.verified)
+            return _with_outcome(status, block.outcomes[at], block.header, block.verified)
 
     def detail(self, detail: TransactionDetail, block: Block) -> TransactionDetail:
         """Checks that a transaction is in a block, with its position and its outcome. Returns it as verified if the
@@ -235,7 +302,7 @@ class ProofChecker:
             _check(block.transactions[at : at + 1] == (detail.id,), "a transaction is not in its block")
             expected = (block.height, block.time, block.outcomes[at])
             _check((detail.height, detail.time, detail.outcome) == expected, "a transaction does not match its block")
-            transaction = _as_executed(detail.transaction, block)
+            transaction = _as_executed(detail.transaction, block.header)
             return dataclasses.replace(detail, transaction=transaction, verified=block.verified)
 
     def _entry(self, document: Document, key: Key) -> tuple[Entry, Source]:
@@ -274,6 +341,13 @@ class ProofChecker:
         _check((state.height, state.state_root) == certified, "its state root or height does not match its header")
         return state.state_root
 
+    def _verify_block_header(self, header: Header, certificate: Certificate, may_be_past: bool = True) -> None:
+        """Verifies the header of a block, which may be from before a restore."""
+        if may_be_past and self._past and header.height <= self._past.continues.height:
+            self._past.verify(header)
+        elif self.trust is not None:
+            self._verify_header(header, certificate)
+
     def _verify_header(self, header: Header, certificate: Certificate) -> None:
         """Verifies that a header belongs to the chain."""
         if isinstance(self.trust, Checkpoint):
@@ -289,10 +363,15 @@ class ProofChecker:
         if trusted.height == header.height:
             _check(header.hash == trusted.hash, "its block is not the one that was verified before")
             return
+        if header in self._verified:
+            return
         validators = trusted.validators
         if header.validators != validators_hash(validators):
             validators = self._light_block(header.height).validators
         verified = follow(trusted, LightBlock(header, certificate, validators), self._light_block, self._fetch_or_later)
+        if len(self._verified) >= HEADERS_MAX:
+            self._verified = set()
+        self._verified.add(header)
         if verified.height > self._trusted[-1].height:
             self._trusted = (self._trusted[0], verified)
 
@@ -333,9 +412,22 @@ def _proof_of(state: StateProof) -> bytes:
     return state.proof
 
 
-def _as_executed(transaction: Transaction, block: Block) -> Transaction:
+def _with_outcome(status: TransactionStatus, outcome: str, header: Header, verified: bool) -> TransactionStatus:
+    expected = ("committed", None) if outcome == "applied" else ("failed", outcome)
+    _check((status.status, status.code) == expected, "the transaction has another result")
+    transaction = _as_executed(status.transaction, header) if status.transaction else None
+    return dataclasses.replace(status, transaction=transaction, verified=verified)
+
+
+def _receipt(page: Transaction | None, index: int, id: str, height: int, verified: bool) -> Receipt:
+    if page is None:
+        raise NotVerifiedError("unverified", "cannot verify the answer: it has no receipt", "ask another node")
+    return receipt_in(page, index, id, height, verified)
+
+
+def _as_executed(transaction: Transaction, header: Header) -> Transaction:
     """Reads the operations as their block executed them. Crafted bytes are valid in both encodings."""
-    if block.header.protocol_version != MIGRATED_PROTOCOL:
+    if header.protocol_version != MIGRATED_PROTOCOL:
         return transaction
     return Transaction.decode(transaction.encoded, protocol=MIGRATED_PROTOCOL)
 

@@ -4,7 +4,7 @@ A block ends with *pages*: transactions that hold its receipts as JSON. So a ver
 """
 
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any
@@ -59,7 +59,7 @@ class Receipt:
     error: ProgramError | None
     verified: bool
     repeated: bool = False
-    """Whether `Sender.call` found its reference applied by an earlier transaction."""
+    """As in `TransactionStatus`."""
 
     @property
     def result(self) -> Any:
@@ -108,12 +108,12 @@ def reading() -> Iterator[None]:
         raise NotVerifiedError("verification_failed", f"the answer is invalid: {error}", "ask another node") from error
 
 
-def receipt_in(page: Transaction, ids: Sequence[str], id: str, height: int, verified: bool) -> Receipt:
-    """The receipt of the transaction `id`, in the block with these `ids`."""
+def receipt_in(page: Transaction, index: int, id: str, height: int, verified: bool) -> Receipt:
+    """The receipt of the transaction `id`, which is at `index` in the same block as the page."""
     with reading():
         match [action_of(operation) for operation in page.operations]:
-            case [ReceiptsPage(value)] if page.id in ids:
-                found = [one for one in json.loads(value) if ids[one["index"]] == id]
+            case [ReceiptsPage(value)]:
+                found = [one for one in json.loads(value) if one["index"] == index]
             case _:
                 found = []
         if not found:

@@ -1,10 +1,8 @@
 """References, memos and the unit. The state has them as records, so their absence is proven, too."""
 
-import logging
 import re
 from collections.abc import Callable
 from dataclasses import dataclass
-from functools import cache
 
 from .answers import Record
 from .codec import Address, decode
@@ -17,11 +15,7 @@ from .receipts import reading
 
 REFERENCE_BYTES_MAX = 128
 MEMO_BYTES_MAX = 256
-ABSENCE_NOTE = "this does not cover payment lists, which record a reference only with `tx pay --reference-column`"
-ABSENCE_HELP = (
-    "if a list may have paid it, look for the payment with `tintype query statement ACCOUNT` before you pay. "
-    "A transaction with this reference may also still be pending; repeating that one is safe"
-)
+ABSENCE_HELP = "a transaction with this reference may still be pending; repeating that one is safe"
 
 RecordReader = Callable[[str, bytes], Record]
 
@@ -31,15 +25,6 @@ class _NoReference(str):
 
 
 NO_REFERENCE: str = _NoReference()
-
-
-@cache
-def warn_of_missing_reference() -> None:
-    """Warns once. It logs, because `warnings.warn` can be set to raise, which would stop released programs."""
-    logging.getLogger("tintype").warning(
-        "tintype: `reference` is None, so a repeat of this transaction is applied again; "
-        "give a text, or leave the argument out"
-    )
 
 
 @dataclass(frozen=True)
@@ -65,7 +50,9 @@ def memo(text: str) -> Put:
     return text_put(Memo(_checked_text(text, "a memo", MEMO_BYTES_MAX)))
 
 
-def checked_reference(text: str) -> str:
+def checked_reference(text: str | None) -> str:
+    if text is None:
+        raise InputError("malformed", "the reference is None", "give a text, or leave `reference` out")
     if _checked_text(text, "a reference", REFERENCE_BYTES_MAX).strip(" ") != text:
         raise InputError("malformed", "a reference has no space at either end")
     # Formatting a member of an enum would give its name.
@@ -91,7 +78,7 @@ def read_reference(read: RecordReader, account: str, text: str) -> AppliedRefere
         if not is_absence(error):
             raise
         message = f"{format_address(account)} has not applied this reference up to height {error.details['height']}"
-        raise RefusedError("not_found", f"{message}; {ABSENCE_NOTE}", ABSENCE_HELP, error.details) from None
+        raise RefusedError("not_found", message, ABSENCE_HELP, error.details) from None
     with reading():
         value = decode(ReferenceValue, record.value)
     return AppliedReference(**vars(value), height=record.written_at, verified=record.verified)

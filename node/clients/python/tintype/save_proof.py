@@ -1,6 +1,5 @@
 """Collects an answer from one node with all that `verify_answer` needs to verify it later."""
 
-import json
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
@@ -9,6 +8,7 @@ from .blocks import LightBlock
 from .codec import U64, Address, decode
 from .errors import Error, InputError, RefusedError, error_from
 from .genesis import Genesis
+from .inclusion import get_with_proof
 from .inputs import checked, checked_hash, checked_key
 from .light import Unproven
 from .marks import read_light_block
@@ -17,21 +17,8 @@ from .node import Node, api_path
 from .proof_checker import HASH_DIGITS_MIN, read_unproven
 from .references import checked_reference
 from .saved_fields import Fields, as_json
+from .saved_proof import only_proven
 from .trust_path import record_path
-
-# What a saved transaction keeps of a node's answer. `verify_answer` derives the rest from its bytes.
-TRANSACTION_FIELDS = (
-    "id",
-    "status",
-    "height",
-    "block_hash",
-    "state_root",
-    "index",
-    "sender",
-    "nonce",
-    "operations",
-    "transaction",
-)
 
 
 @dataclass(frozen=True)
@@ -42,9 +29,10 @@ class ProofSource:
     genesis: Genesis
     height: int | None
 
-    def with_trust_path(self, document: Fields) -> str:
-        certified = document.get("block") or document.get("record") or document
-        return json.dumps(document | {"trust_path": self._path_to(certified) if certified.get("header") else None})
+    def text_of(self, document: Fields) -> str:
+        certified = document.get("record") or document
+        path = self._path_to(certified) if certified.get("header") else None
+        return only_proven(document | {"trust_path": path}, self.genesis)
 
     def _path_to(self, answer: Fields) -> Fields:
         return record_path(self.genesis, answer, self._light_block, self._light_block_or_later)
@@ -91,26 +79,23 @@ class ProofSource:
             # The reference outlives its block, and is then proven without the time.
             return document
 
-    def block(self, name: int | str, details: bool = True) -> Fields:
-        block = dict(self.node.get(api_path("blocks", name, details="true" if details else None)))
+    def block(self, name: int | str) -> Fields:
+        block = self.node.get(api_path("blocks", name, details="true"))
         has_hash = isinstance(name, str) and len(name) >= HASH_DIGITS_MIN and block["hash"].startswith(name)
         if "transactions" not in block or not (has_hash or str(name) in ("latest", str(block["height"]))):
             raise ValueError("it is another block than requested")
-        block.pop("sent_transactions", None)
         return block
 
     def transaction(self, id: str) -> Fields:
-        answer = self.node.get(api_path("transactions", id))
+        answer = get_with_proof(self.node, api_path("transactions", id))
         if answer["height"] is None:
             message = f"the transaction is in no block: its status is {answer['status']}"
             raise RefusedError("not_found", message, "save its proof once it is committed")
         if not answer["id"].startswith(id):
             raise ValueError("it is another transaction than requested")
-        document = {name: answer[name] for name in TRANSACTION_FIELDS}
-        if answer.get("receipt"):
-            page = checked_hash(answer["receipt"]["page"], "the page")
-            document["receipt_page"] = self.node.get(api_path("transactions", page))["transaction"]
-        return document | {"block": self.block(int(answer["height"]), details=False)}
+        return {
+            name: answer.get(name) for name in ("id", "status", "transaction", "inclusion", "header", "certificate")
+        }
 
 
 def reader_of(subject: Fields) -> Callable[[ProofSource], Fields]:

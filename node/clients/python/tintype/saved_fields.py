@@ -36,15 +36,17 @@ class Checked:
     evidence: Fields = field(default_factory=dict)
     """The other verified fields, such as the proof itself."""
     never_proven: tuple[str, ...] = ()
-    """The fields that this kind of answer never proves, at any depth."""
+    """The fields that are reported first and without their paths, if the file has them."""
 
     @property
     def verified_fields(self) -> Fields:
-        return {"verified": True, "node_says": {}, **self.evidence, **self.proven}
+        return {"verified": True, "node_says": {}, **self.proven, **self.evidence}
 
     def unproven_fields(self, document: Fields) -> tuple[str, ...]:
         further = sorted(_mismatches(document, {**self.verified_fields, "trust_path": self.trust_path}))
-        return (*self.never_proven, *(path for path in further if path.rpartition(".")[2] not in self.never_proven))
+        names = {path.rpartition(".")[2] for path in further}
+        first = (name for name in self.never_proven if name in names)
+        return (*first, *(path for path in further if path.rpartition(".")[2] not in self.never_proven))
 
 
 def unreadable(why: str) -> Error:
@@ -89,6 +91,10 @@ def require_fields(document: Fields, verified: Fields) -> None:
     for path, differs in _mismatches(document, verified).items():
         if differs:
             raise ValueError(f"its field `{path}` does not match its proof")
+
+
+def is_confirmed(saved: Any, verified: Any) -> bool:
+    return not any(_mismatches({"": saved}, {"": verified}).values())
 
 
 def _mismatches(document: Fields, fields: Fields) -> dict[str, bool]:

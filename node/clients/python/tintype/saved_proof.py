@@ -4,6 +4,7 @@ The check for each kind of answer returns the fields that it has verified, decod
 never copied from the file. Whatever else the file contains is reported as not proven.
 """
 
+import json
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
@@ -82,6 +83,15 @@ def verify_answer(text: str | bytes, trust: Genesis | Checkpoint) -> VerifiedAns
         not_proven=checked.unproven_fields(document),
         assumption=OLD_KEYS_ASSUMPTION if header and isinstance(trust, Genesis) else None,
     )
+
+
+def only_proven(document: Fields, genesis: Genesis) -> str:
+    """Verifies a node's answer, and returns the text of a file with its verified fields alone."""
+    checked = _check(genesis, document)
+    fields: Fields = checked.verified_fields | {"trust_path": checked.trust_path}
+    for part in (fields, fields.get("record", {})):
+        part.pop("node_says", None)
+    return json.dumps(fields)
 
 
 def _check(trust: Trust, document: Fields) -> Checked:

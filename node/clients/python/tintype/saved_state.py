@@ -24,11 +24,17 @@ from .light import Unproven
 from .meaning import REFERENCES_SPACE, ReferenceValue, reference_key
 from .operations import Parameters, ReportWaiting
 from .pictures import PREFIX_DIGITS, Picture, PicturesEntry
-from .references import ABSENCE_NOTE
 from .saved_fields import Checked, Fields, as_json, evidence_in, require_fields
 from .transactions import Transaction
 from .tree import verify_proof
 from .trust_path import Malformed, Trust, read_field, verify_saved_header
+
+# What the command line adds to a proof of absence, because it exits with an error.
+ABSENCE_ERROR = {
+    "code": "not_found",
+    "message": "the entry in the field absent does not exist (proven)",
+    "help": "check this proof with tintype verify answer",
+}
 
 
 def _quoted(text: str) -> str:
@@ -108,7 +114,8 @@ def check_validators(trust: Trust, document: Fields, path: Any) -> Checked:
     validators = as_json(entry.current)
     proven = {"validators": validators, "total_power": sum(one["power"] for one in validators)}
     checked = _matching(document, state, "the validators", proven, "name")
-    return replace(checked, proven=proven | {"validators": [one | {"name": None} for one in validators]})
+    shown = proven | {"validators": [one | {"name": None} for one in validators]}
+    return replace(checked, proven=shown, evidence=checked.evidence | proven)
 
 
 def check_reference(trust: Trust, document: Fields, path: Any) -> Checked:
@@ -138,14 +145,13 @@ def _absent_entry(absent: Fields) -> tuple[Key, Fields, str]:
             return space_key(space), {"space": space}, f"space {_quoted(space)}, which does not exist"
         case {"kind": "record", "space": str(space), "key_hex": str(key_hex)}:
             key = read_field(bytes, key_hex)
-            note = f"; {ABSENCE_NOTE}" if space == REFERENCES_SPACE and b"/" in key else ""
             about = f"record {_quoted(text_or_none(key) or f'0x{key_hex}')} in space {_quoted(space)}"
-            return record_key(space, key), {"space": space, "key_hex": key_hex}, f"{about}, which does not exist{note}"
+            return record_key(space, key), {"space": space, "key_hex": key_hex}, f"{about}, which does not exist"
         case {"kind": "reference", "account": given, "reference": str(text)}:
             account = read_field(Address, given)
             about = f"reference {_quoted(text)} of account {account}, which is not recorded up to this height"
             key_of_record = record_key(REFERENCES_SPACE, reference_key(account, text))
-            return key_of_record, {"account": account, "reference": text}, f"{about}; {ABSENCE_NOTE}"
+            return key_of_record, {"account": account, "reference": text}, about
     raise Malformed("`absent` names no entry")
 
 
@@ -154,7 +160,9 @@ def check_absence(trust: Trust, document: Fields, path: Any) -> Checked:
     value, state = _look_up(trust, document, path, key)
     if value is not None:
         raise ValueError("it reports that there is no such entry, but the proof shows one")
-    return replace(state, about=about, proven={"absent": {"kind": document["absent"]["kind"], **name}})
+    proven = {"absent": {"kind": document["absent"]["kind"], **name}}
+    evidence = state.evidence | ({"error": ABSENCE_ERROR} if "error" in document else {})
+    return replace(state, about=about, proven=proven, evidence=evidence)
 
 
 def check_pending(trust: Trust, document: Fields, path: Any) -> Checked:

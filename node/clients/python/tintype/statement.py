@@ -13,6 +13,7 @@ from datetime import date
 from itertools import pairwise
 from typing import NamedTuple
 
+from .age import AgeLimit
 from .errors import Error, NotVerifiedError, RefusedError, error_from
 from .floor import CATCH_UP_SECONDS
 from .genesis import Genesis, GenesisBalances
@@ -80,6 +81,8 @@ class _Anchor(NamedTuple):
     height: int
     balance: int
     is_proven: bool
+    time: int | None = None
+    """The time of its block, if it has one."""
 
 
 @dataclass
@@ -96,7 +99,8 @@ class _Listed:
 class StatementReader:
     """Reads the statement of one account and period."""
 
-    def __init__(self, checker: ProofChecker, address: str, since: Moment, until: Moment) -> None:
+    def __init__(self, checker: ProofChecker, age: AgeLimit, address: str, since: Moment, until: Moment) -> None:
+        self._age = age
         self._checker = checker
         self._address = address
         self._since, self._until = checked_moment(since, "since"), checked_moment(until, "until")
@@ -129,6 +133,8 @@ class StatementReader:
         found = _add_up(self._address, (since, until), self._list(node, since, until, last.height), first, last)
         end = end_ms(self._until)
         closed = self._until is not None and (end is None or self._has_passed(node, until, end))
+        if not closed:
+            self._age.check(node, last.height, last.time)
         if not closed and since > until and end_ms(self._since) is not None:
             # The period has not begun.
             found = replace(found, proven=replace(found.proven, opening=False, closing=False, sum=False))
@@ -183,11 +189,12 @@ class StatementReader:
         state = self._checker.source(document, status)
         if height not in (None, state.height):
             raise _invalid("it is for another height than requested")
+        made_at = state.header.time if state.header and state.certificate else None
         try:
             account = self._checker.account(document, self._address)
         except RefusedError as absent:
-            return _Anchor(state.height, 0, absent.details["verified"])
-        return _Anchor(state.height, account.balance, account.verified)
+            return _Anchor(state.height, 0, absent.details["verified"], made_at)
+        return _Anchor(state.height, account.balance, account.verified, made_at)
 
     def _list(self, node: Node, since: int, until: int, top: int) -> _Listed:
         deadline = time.monotonic() + CATCH_UP_SECONDS

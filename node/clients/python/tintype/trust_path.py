@@ -8,10 +8,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, NoReturn
 
-from .blocks import MIGRATED_PROTOCOL, Certificate, Header, LightBlock, Validator, check_certificate, validators_hash
+from .blocks import MIGRATED_PROTOCOL, Header, LightBlock, Validator, check_certificate, validators_hash
 from .codec import Hash, from_json
 from .genesis import Genesis, Predecessor
 from .light import Checkpoint, Past, TrustedHeader, Unproven, check_protocol, follow
+from .proof_checker import CertifiedHeader
 from .saved_fields import Fields, as_json
 
 Trust = Genesis | Checkpoint
@@ -24,12 +25,6 @@ class TrustPath:
     """The steps in the order of verification. They lead backwards to a header from before a restore."""
     validators: tuple[Validator, ...]
     """The validators of the answer's own header."""
-
-
-@dataclass(frozen=True)
-class CertifiedHeader:
-    header: Header
-    certificate: Certificate
 
 
 class Malformed(Exception):
