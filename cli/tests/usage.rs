@@ -127,7 +127,7 @@ fn keys_are_created_listed_exported_and_imported() {
 #[test]
 fn an_unreachable_node_is_exit_code_5() {
     let dir = tempfile::tempdir().unwrap();
-    let query = "query block latest --node http://127.0.0.1:1";
+    let query = "query block latest --node http://127.0.0.1:1 --unverified";
     program(dir.path()).fails(query, 5, "unreachable");
 }
 

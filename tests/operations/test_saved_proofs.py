@@ -114,7 +114,7 @@ class Pruned(Auditor):
         cls.saved |= {kind: program(f"query {line} --proof") for kind, line in found.items()}
         for line in (f"account {PAYEE}", "record notes none", "space none", "reference alice INV-8"):
             cls.saved[f"no {line.split()[0]}"] = program(f"query {line} --proof", 3)
-        cls.saved["without genesis"] = program(f"query space notes --proof --node {url} --dir nowhere")
+        cls.saved["without genesis"] = program(f"query space notes --proof --node {url} --dir nowhere --unverified")
         cls.bare = fetch(f"{url}/v1/parameters?proof=true")
         heights = {header_of(answer)["height"] for answer in (cls.bare, *cls.saved.values())}
         cls.hashes = {height: program(f"query block {height}")["hash"] for height in heights}

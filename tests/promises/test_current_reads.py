@@ -135,6 +135,7 @@ class RunningChain(Scene):
             self.assertGreaterEqual(refused["min_height"], paid["height"])
             older = re.findall(r"--max-age \w+", refused["error"]["help"])[0]
             self.assert_has(program(f"{line} {older}", 3), height=before, verified=True)
+            self.assert_has(program(f"{line},{self.url}"), id=paid["id"])
 
     def test_a_read_needs_no_usable_file(self) -> None:
         self.program(f"remote add api {self.url} --dir odd")

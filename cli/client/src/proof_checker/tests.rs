@@ -130,3 +130,29 @@ fn only_answers_that_match_their_proof_are_accepted() {
         Ok(false)
     );
 }
+
+#[test]
+fn the_state_before_the_first_block_is_as_old_as_the_genesis() {
+    let answer = answer(ALICE, 5, &state_proof(ALICE));
+    let verify = |checker: ProofChecker<'_>| checker.verify_answer(&answer, &ALICE);
+    let client = Client::new("node0", "http://127.0.0.1:1");
+    let checker = ProofChecker::new(Some(genesis()), &client);
+    let error = verify(checker.clone()).unwrap_err();
+    assert_eq!(
+        (error.kind, &*error.code),
+        (ErrorKind::Unreachable, "behind")
+    );
+    assert!(error.message.contains("days old"), "{error}");
+
+    let patient = client.clone().with_max_age(std::time::Duration::MAX);
+    let follower = client.clone().space_follower();
+    for exempt in [
+        checker.asking(&patient),
+        checker.asking(&follower),
+        checker.clone().any_age(),
+        checker.at_height(Height::GENESIS),
+        ProofChecker::offline(genesis()),
+    ] {
+        assert_eq!(verify(exempt), Ok(true));
+    }
+}

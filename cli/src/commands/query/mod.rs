@@ -101,7 +101,7 @@ impl Query<'_> {
     /// No proof shows that there is no such transaction or block, so only a current node may say it.
     fn find(&self, show: impl Fn(&Self) -> Result) -> Result {
         match show(self) {
-            Err(failure) if failure.code == "not_found" => {}
+            Err(failure) if matches!(&*failure.code, "not_found" | "future_height") => {}
             shown => return shown,
         }
         self.checker.current_height()?;
