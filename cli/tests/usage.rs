@@ -205,8 +205,14 @@ fn an_interruption_prints_one_document_or_one_line() {
     ] {
         let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let url = format!("http://{}", silent.local_addr().unwrap());
-        let mut command =
-            program(dir.path()).command(&["query", "block", "latest", "--node", &url]);
+        let mut command = program(dir.path()).command(&[
+            "query",
+            "block",
+            "latest",
+            "--unverified",
+            "--node",
+            &url,
+        ]);
         let running = RunningCommand::start(command.args(is_json.then_some("--json")));
         let _connection = silent.accept().unwrap();
         running.process.signal(signal);

@@ -148,7 +148,8 @@ class NextDay(Recorded):
     @for_each_release
     def test_node_that_follows_one_space(self, program, expected):
         follower = program.start_node("testnet/node5")
-        self.assert_same(expected["followed"], eventually("it answers", lambda: program("query space notes --all")))
+        followed = eventually("it answers", lambda: program("query space notes --all --node node5"))
+        self.assert_same(expected["followed"], followed)
         for index in range(5):
             program.start_node(f"testnet/node{index}")
         for id in expected["waiting"]:
@@ -184,7 +185,7 @@ class NextDay(Recorded):
     def test_a_failed_call_is_found_although_the_stored_index_lacks_it(self, program, expected):
         (failed,) = (answer["id"] for answer in expected["program"].values() if answer.get("status") == "failed")
         program.start_node("testnet/node0")
-        line = "query history --space counter --limit 100 --node node0"
+        line = "query history --space counter --limit 100 --node node0 --max-age 2y"
         eventually("it is listed", lambda: failed in [one["id"] for one in program(line)["transactions"]])
 
     @since_d95cb58

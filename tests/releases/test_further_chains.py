@@ -140,7 +140,7 @@ class Large(FurtherChain):
         program, node = self.program, "testnet/node0"
         program.start_node(node)
         program.reach(node, self.expected["height"])
-        program("query record shelf new0 --node node0", 3)
+        program("query record shelf new0 --node node0 --max-age 2y", 3)
         self.assertNotIn("filling the scratch file", (program.folder / node / "node.log").read_text())
         metrics = request(f"{program.url(node)}/metrics")[1]
         self.assertGreater(float(re.search(r"(?m)^tintype_state_scratch_bytes (\S+)", metrics)[1]), 16 << 20)

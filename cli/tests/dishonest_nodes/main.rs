@@ -328,7 +328,7 @@ fn a_transaction_without_its_path_is_unverified() {
 }
 
 #[test]
-fn a_missing_genesis_disables_verification_and_an_invalid_one_is_an_error() {
+fn a_missing_or_invalid_genesis_is_an_error() {
     let world = World::new();
     let file = world.dir.path().join("genesis.json");
     let node = world.honest();
@@ -337,7 +337,9 @@ fn a_missing_genesis_disables_verification_and_an_invalid_one_is_an_error() {
     assert_ne!(exit, 0, "{document}");
     std::fs::remove_file(&file).unwrap();
     for line in ["validators", "block latest"] {
-        assert_eq!(world.shown(&node, line)["verified"], false, "{line}");
+        world.refused(&node, line, "unverified");
+        let shown = world.shown(&node, &format!("{line} --unverified"));
+        assert_eq!(shown["verified"], false, "{line}");
     }
 }
 

@@ -36,6 +36,8 @@ def ask(program: Program, node: str, query: str, height: int) -> Any:
     testnet, name = node.split("/")
     line = f"query {query} --dir {testnet} --node {name}"
     if query.startswith("history"):
+        # Only a read of the present needs a node with a recent block.
+        line += f" --before {height + 1}-0"
         eventually("the history is indexed", lambda: program(line)["to_height"] >= height)
         answer = program(f"{line} --limit 100")
         assert answer["verified"] and answer["next"] is None, answer
