@@ -94,7 +94,7 @@ test('the search finds the root of a block, a reference of an account, and a new
   await page.keyboard.press('Enter');
   await row(page, 'id').filter({ hasText: id }).waitFor();
   await search(page, 'bob/INV-8');
-  await shows(page, /not recorded.*does not cover payment lists/s);
+  await shows(page, /not recorded.*has not applied this reference/s);
 });
 
 test('a pending payment shows which nodes hold it', async (t) => {

@@ -62,7 +62,7 @@ import { Verifier } from './verifier.js';
  * from an older block, by default one minute.
  * @typedef {{ minHeight?: number, maxAge?: Duration }} Fresh
  */
-/** @typedef {Fresh & { height?: number }} AtHeight */
+/** @typedef {{ height?: number, minHeight?: number, maxAge?: Duration }} AtHeight */
 /** @typedef {AtHeight & { after?: string | null, limit?: number }} PageOptions `after` is `next_after` of the page before */
 
 /** @typedef {import('./programs.js').Receipt} Receipt */

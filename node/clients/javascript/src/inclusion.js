@@ -5,7 +5,7 @@ import { invalid, TintypeError } from './error.js';
 import { hash, Tag } from './hash.js';
 import { query } from './http.js';
 import { headerHash } from './light.js';
-import { PROGRAM_FAILED, REFERENCE_USED } from './meaning.js';
+import { isCodeOf } from './meaning.js';
 import { leafOf, readContent } from './transaction.js';
 
 /** @typedef {import('./light.js').Header} Header */
@@ -19,8 +19,6 @@ import { leafOf, readContent } from './transaction.js';
  */
 
 const HASH_DIGITS = 64;
-/** The error codes that stand for an outcome (`failureOf`). @type {Record<string, string>} */
-const FAILURES = { unsound_change: PROGRAM_FAILED, already_approved: REFERENCE_USED };
 
 /** Throws unless the path leads from this transaction to `root`. @type {(root: string, id: string, inclusion: Inclusion) => Promise<void>} */
 export async function verifyPath(root, id, { index, count, outcome, path }) {
@@ -66,7 +64,7 @@ export async function verifyLookup({ node, verifyHeader }, answer, past) {
   await verifyPath(header.transactions_root, id, inclusion);
   const { outcome, index, count } = inclusion;
   const block_hash = await headerHash(header);
-  const hasOutcome = outcome === 'applied' ? status === 'committed' && code == null : status === 'failed' && [outcome, FAILURES[outcome] ?? outcome].includes(code);
+  const hasOutcome = outcome === 'applied' ? status === 'committed' && code == null : status === 'failed' && isCodeOf(outcome, code);
   const hasPlace = answer.index === index && answer.block_hash === block_hash && answer.state_root === header.state_root;
   if (!hasOutcome || !hasPlace) throw invalid('it contradicts the proof of the transaction');
   return { id, outcome, index, count, block_hash, header };

@@ -171,18 +171,17 @@ export async function verifyAlone({ header, certificate, validators }) {
  * @type {(chain: string, certificate: Certificate, set: Validators) => Promise<number>}
  */
 async function signedPower(chain, { height, round, block, signatures }, set) {
-  let power = 0;
-  let last = '';
-  for (const { validator, signature } of signatures) {
+  const wrong = () => invalid('its certificate has a wrong signature');
+  const signers = signatures.map(({ validator }, index) => {
     const signer = set.find(({ address }) => address === validator);
-    const precommit = vote.write({ chain, kind: 1, height, round, block, validator });
-    if (validator <= last || !signer || !(await isValidSignature(signer.public_key, signedBytes(Tag.vote, precommit), signature))) {
-      throw invalid('its certificate has a wrong signature');
-    }
-    power += signer.power;
-    last = validator;
-  }
-  return power;
+    if (!signer || validator <= (signatures[index - 1]?.validator ?? '')) throw wrong();
+    return signer;
+  });
+  const checks = signers.map(({ address: validator, public_key }, index) =>
+    isValidSignature(public_key, signedBytes(Tag.vote, vote.write({ chain, kind: 1, height, round, block, validator })), signatures[index].signature),
+  );
+  if ((await Promise.all(checks)).includes(false)) throw wrong();
+  return totalPower(signers);
 }
 
 /** Verifies headers in any order. It remembers the newest one, so that later ones need fewer steps. */

@@ -204,6 +204,10 @@ export function failureOf(outcome, operations = []) {
   return operations.some((one) => meaningOf(one).kind.startsWith('approve_')) ? outcome : REFERENCE_USED;
 }
 
+/** Whether an error code can stand for a failed outcome, whatever the operations are. @type {(outcome: string, code: unknown) => boolean} */
+export const isCodeOf = (outcome, code) =>
+  code === outcome || (outcome === 'unsound_change' && code === PROGRAM_FAILED) || (outcome === 'already_approved' && code === REFERENCE_USED);
+
 /**
  * Replaces what a node says about the meaning of a transaction by what follows from its operations
  * and its outcome.

@@ -35,7 +35,7 @@ import { SendWindow } from './window.js';
  * ended without a result. `newAddress` confirms hex that neither the chain nor a `Key` knows.
  * @typedef {{ timeout_ms?: number | string, memo?: string | null, again?: boolean, newAddress?: boolean }} PlainSendOptions
  */
-/** @typedef {PlainSendOptions & { reference?: string }} SendOptions */
+/** @typedef {PlainSendOptions & { reference?: string | null }} SendOptions */
 /** @typedef {import('./formats.js').Operation} Operation */
 /** @typedef {import('./formats.js').GivenOperation} GivenOperation */
 /** @typedef {{ id: string, height: number, index: number, block_hash: string, verified: boolean, repeated: boolean }} Committed where it is in the chain */
@@ -118,7 +118,7 @@ export class Sender {
   /**
    * @overload
    * @param {GivenOperation | GivenOperation[]} operations
-   * @param {PlainSendOptions & { reference: string }} options
+   * @param {PlainSendOptions & { reference: string | null | undefined }} options
    * @returns {Promise<CommittedOnce>}
    */
   /**

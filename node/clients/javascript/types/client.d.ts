@@ -81,8 +81,10 @@ export type Fresh = {
     minHeight?: number;
     maxAge?: Duration;
 };
-export type AtHeight = Fresh & {
+export type AtHeight = {
     height?: number;
+    minHeight?: number;
+    maxAge?: Duration;
 };
 export type PageOptions = AtHeight & {
     after?: string | null;

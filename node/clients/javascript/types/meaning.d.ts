@@ -165,6 +165,8 @@ export declare const receiptsOf: (page: {
  * @type {(outcome: string, operations?: any[]) => string}
  */
 export declare function failureOf(outcome: string, operations?: any[] | undefined): string;
+/** Whether an error code can stand for a failed outcome, whatever the operations are. @type {(outcome: string, code: unknown) => boolean} */
+export declare const isCodeOf: (outcome: string, code: unknown) => boolean;
 /**
  * Replaces what a node says about the meaning of a transaction by what follows from its operations
  * and its outcome.

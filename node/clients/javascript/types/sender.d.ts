@@ -9,7 +9,7 @@ export type PlainSendOptions = {
     newAddress?: boolean;
 };
 export type SendOptions = PlainSendOptions & {
-    reference?: string;
+    reference?: string | null;
 };
 export type Operation = import('./formats.js').Operation;
 export type GivenOperation = import('./formats.js').GivenOperation;
@@ -46,7 +46,7 @@ export declare class Sender {
      */
     constructor(client: import('./client.js').Client, key: import('./keys.js').Key);
     send(operations: GivenOperation | GivenOperation[], options: PlainSendOptions & {
-        reference: string;
+        reference: string | null | undefined;
     }): Promise<CommittedOnce>;
     send(operations: GivenOperation | GivenOperation[], options?: PlainSendOptions): Promise<Committed>;
     /**
