@@ -9,7 +9,7 @@ import { readEntry, readPage, source } from './entries.js';
 import { TintypeError } from './error.js';
 import { follow } from './events.js';
 import { FOR_SENDERS } from './evidence.js';
-import { Freshness } from './freshness.js';
+import { ABSENT, Freshness } from './freshness.js';
 import { hasCryptography } from './hash.js';
 import { toHex } from './hex.js';
 import { despitePruning, joinPages } from './history.js';
@@ -187,6 +187,15 @@ export class Client {
     if (max_ms === Infinity || this.#spaceFollowers.includes(`${node}`)) return;
     const block = height > 0 ? await request(node, `/v1/light/${Number(height)}`) : null;
     await checkAge(node, block && ((await verifyHeader(block, height, true)) ?? block.header), max_ms);
+  }
+
+  /**
+   * Throws a node's error, or `behind` if it says that something does not exist, and its block is old.
+   * @type {(from: CheckedNode, options: Fresh, error: any) => Promise<never>}
+   */
+  async #failIfCurrent(from, options, error) {
+    if (ABSENT.test(error.code) && this.#maxAgeIn(options) < Infinity) await this.#checkAgeAt(from, options, (await headOf(from.node)).height);
+    throw error;
   }
 
   /** Later reads answer from this block or a newer one. Senders call this. @type {(block: import('./position.js').Position) => void} */
@@ -384,9 +393,9 @@ export class Client {
     checkOptions(options, ['details', ...FRESH]);
     const { details, minHeight } = options;
     name = digitsOf('a block', `${name}`, /^(latest|\d{1,20}|[0-9a-f]{8,64})$/);
-    const read = async (/** @type {CheckedNode} */ { node, verifyHeader }) => {
-      const answer = await request(node, `/v1/blocks/${name}${query({ details })}`);
-      const header = await verifyHeader(answer, undefined, name !== 'latest');
+    const read = async (/** @type {CheckedNode} */ from) => {
+      const answer = await request(from.node, `/v1/blocks/${name}${query({ details })}`).catch((error) => this.#failIfCurrent(from, options, error));
+      const header = await from.verifyHeader(answer, undefined, name !== 'latest');
       return checkedBlock(answer, header, name, details);
     };
     return this.#read({ minHeight, maxAge: Infinity }, read, ({ height }) => (name === 'latest' ? height : Infinity));
@@ -541,19 +550,13 @@ export class Client {
     });
   }
 
-  /**
-   * A transaction in a block stays there, but a node with an old block may lack it.
-   * @type {(id: string, options: Fresh, read: (from: CheckedNode, id: string, verify: boolean) => Promise<any>) => Promise<any>}
-   */
+  /** @type {(id: string, options: Fresh, read: (from: CheckedNode, id: string, verify: boolean) => Promise<any>) => Promise<any>} */
   #lookUp(id, options, read) {
     checkOptions(options, FRESH);
     const { minHeight, maxAge } = options;
     const digits = digitsOf('the id of a transaction', id, /^[0-9a-f]{8,64}$/);
     const readFrom = (/** @type {CheckedNode} */ from) =>
-      read(from, digits, this.#verifying() !== undefined).catch(async (error) => {
-        if (error.code === 'not_found' && this.#maxAgeIn(options) < Infinity) await this.#checkAgeAt(from, options, (await headOf(from.node)).height);
-        throw error;
-      });
+      read(from, digits, this.#verifying() !== undefined).catch((error) => this.#failIfCurrent(from, options, error));
     return this.#read({ minHeight, maxAge }, readFrom, ({ height }) => (height ? Infinity : null));
   }
 

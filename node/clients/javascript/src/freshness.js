@@ -18,7 +18,7 @@ const WAIT_MS = 5000;
 const PAUSE_MIN_MS = 10;
 const PAUSE_MAX_MS = 250;
 /** The errors that a node may have only because it is behind. */
-const ABSENT = /^(not_found|future_height)$/;
+export const ABSENT = /^(not_found|future_height)$/;
 
 /**
  * Repeats a read while a node lacks a height. A node whose block is too old will not catch up that soon.

@@ -1,5 +1,5 @@
 // The payments whose calls have ended without a proven result, so that a repeat does not pay again
-// (docs/reference/transactions.md).
+// (docs/reference/transactions.md, "Repeating a call").
 
 import { operation } from './formats.js';
 import { ownOperations } from './meaning.js';

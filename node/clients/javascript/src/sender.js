@@ -1,6 +1,6 @@
 // Sends the transactions of one account through several nodes, any of which may fail at any time.
 //
-// Each payment is applied once, whatever the nodes say (docs/reference/transactions.md):
+// Each payment is applied once, whatever the nodes say (docs/reference/transactions.md, "What a sender may conclude"):
 // - The sender chooses the nonces. The chain accepts one transaction for each nonce.
 // - If a node does not answer, the same signed bytes go to the next one. The chain can have them only once.
 // - Only a verified block shows what became of a transaction (`evidence.js`).

@@ -44,6 +44,7 @@ const readsOf = (reader, options = {}) =>
     () => reader.statement(alice.address, null, null, options),
     () => reader.statement(alice.address, null, '2999-01', options),
     () => reader.transaction('11'.repeat(32), options),
+    () => reader.block('11'.repeat(32), options),
     () => reader.saveProof({ account: alice.address }, options),
   ].map((read) => Object.assign(() => read().catch((error) => assert.equal(error.code, 'not_found', error)), { title: `${read}` }));
 

@@ -5,6 +5,8 @@ export type Wanted = {
     heightOf: (answer: any) => number | null;
     isPast?: boolean;
 };
+/** The errors that a node may have only because it is behind. */
+export declare const ABSENT: RegExp;
 export declare class Freshness {
     #private;
     client: Pick<import("./client.js").Client, "ask" | "endpoint" | "nodes">;
