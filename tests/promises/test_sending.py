@@ -120,18 +120,17 @@ class OneValidator(WithFees):
         self.assertEqual(self.received(), 14)
 
     def test_python_pays_twice_although_a_node_is_behind(self):
-        key, client = self.account("twice", 1000), Client(self.url)
-        behind = client.account(key.address)
-        answers = []
+        key, answers = self.account("twice", 1000), []
+        behind = request(f"{self.url}/v1/accounts/{key.address}?proof=true")[1].encode()
 
-        def read(address):
-            return answers.pop() if answers else Client(self.url).account(address)
+        def lagging(path, _):
+            return (200, answers.pop()) if answers and path.startswith("/v1/accounts/") else None
 
         # Chance must not be all that tells them apart.
-        with mock.patch.object(client, "account", read), mock.patch("secrets.randbelow", return_value=9000):
+        with proxy(self.url, lagging) as url, mock.patch("secrets.randbelow", return_value=9000):
             for _ in range(2):
                 answers.append(behind)
-                Sender(client, key).send(Transfer(self.payee, 5))
+                Sender(Client(url), key).send(Transfer(self.payee, 5))
         self.assertEqual(self.received(), 10)
 
 

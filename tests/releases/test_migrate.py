@@ -240,7 +240,7 @@ class Migration(unittest.TestCase):
         self.assertTrue(approval.verified)
         self.assertEqual(approval.transaction.operations, (Approve(ChangeParameters(client.parameters())),))
         url = client.nodes[0].url
-        self.assertFalse(Client(url).block(1).verified)
+        self.assertFalse(Client(url, unverified=True).block(1).verified)
         true, header = fetch(f"{url}/v1/blocks/1"), replace(found.header, time=1)
         for answer, name in ((true, "latest"), (true | {"header": asdict(header), "hash": header.hash, "time": 1}, 1)):
             self.assertRaises(NotVerifiedError, client.checker.block, answer, name)

@@ -47,7 +47,9 @@ class Evidence:
         """Verifies that a transaction is in a block. For many transactions, the block's list is the cheaper proof."""
         id = status.id or ""
         if is_alone and (answer := self._get_with_proof(node, api_path("transactions", id))) is not None:
-            return self._verify(node, answer, id).status
+            proven = self._verify(node, answer, id).status
+            # The answer to a repeated POST also says that the failure is not a new one.
+            return replace(proven, message=status.message, help=status.help) if proven.code == status.code else proven
         return self._find_in_list(status)
 
     def user_of_nonce(self, sent: Transaction) -> TransactionStatus | None:

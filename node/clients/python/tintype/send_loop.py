@@ -476,7 +476,7 @@ class SendLoop:
     def _failure(self, status: TransactionStatus, operations: tuple[Operation, ...]) -> RefusedError:
         """The error for a transaction that has failed in its block."""
         # Programs write the details as JSON, and a failed transaction has moved only its fee.
-        details = {name: value for name, value in vars(status).items() if name != "movements"}
+        details = {name: value for name, value in vars(status).items() if name != "movements"} | {"transaction": None}
         if failure_of(status.code or "", operations) == PROGRAM_FAILED:
             receipt = self.evidence().receipt(status.id or "")
             if receipt.error:
