@@ -197,8 +197,8 @@ class Migration(unittest.TestCase):
 
     def test_a_chain_without_a_snapshot_stays_readable_for_all_clients(self):
         program, old = self.program, self.expected["young"]
-        # The client refuses headers from its future, so it gets the clock of the nodes.
-        clock = self.enterContext(mock.patch("tintype.light.time"))
+        # The client refuses blocks that are old or from its future, so it gets the clock of the nodes.
+        clock = self.enterContext(mock.patch("tintype.age.time"))
         clock.time.side_effect = lambda: time.time() + int(program.env["FAKETIME"])
         report = program("migrate --dir young")
         self.assert_continues(report, old)

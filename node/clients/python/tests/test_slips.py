@@ -60,6 +60,7 @@ class SlipsTest(unittest.TestCase):
         cls.testnet = Testnet("--validators", "1")
         cls.addClassCleanup(cls.testnet.stop)
         cls.url, cls.alice, cls.bob = cls.testnet.urls[0], cls.testnet.key("alice"), cls.testnet.key("bob")
+        cls.first = Node(cls.url).get(api_path("accounts", cls.bob.address, height=0, proof="true"))
         cls.pay = Transfer(cls.bob.address_bech32, 1)
         Sender(cls.testnet.client(), cls.alice).send(CreateSpace("notes"))
 
@@ -171,8 +172,7 @@ class SlipsTest(unittest.TestCase):
             self.assertTrue(client.transaction(sent.id).verified)
             self.assertTrue(client.statement(self.bob.address, None, sent.height).complete)
             # A node can prove the genesis state for ever.
-            first = Node(self.url).get(api_path("accounts", self.bob.address, height=0, proof="true"))
-            self.proxy.change = lambda path, answer: with_fields((200, "{}"), **first) if "proof" in path else answer
+            self.proxy.change = lambda path, answer: (200, json.dumps(self.first).encode()) if "proof" in path else answer
             replayed = Client(self.proxy.url, trust=self.testnet.genesis)
             self.assertRaisesRegex(UnreachableError, "height 0 is .* old", replayed.account, self.bob.address)
         for wrong in (0, -1, None, "1h", float("nan")):

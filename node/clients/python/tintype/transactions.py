@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Collection
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import cached_property, partial
 
 from .blocks import MIGRATED_PROTOCOL, PROTOCOL_VERSION
-from .codec import U64, Hash, Signature, decode, encode, tagged_hash
+from .codec import U64, Hash, Signature, decode, encode, encode_as, tagged_hash
 from .inputs import Roles, checked, checked_secret_key, only_seeds, refuse_seed, role_for, wrong_type
 from .keys import SecretKey, address_of, verify
 from .meaning import account_named_by, naming_account
@@ -90,7 +90,11 @@ class Transaction:
         operations = naming_account(key, operations)
         unsigned = cls(chain, key.public_key, nonce, last_valid, operations, "00" * SIGNATURE_BYTES)
         sign = key._sign_salted if is_salted else key.sign
-        return replace(unsigned, signature=sign(SIGNED_TAG, unsigned._signed_content))
+        content = unsigned._signed_content
+        signed = cls(chain, key.public_key, nonce, last_valid, operations, sign(SIGNED_TAG, content))
+        # This saves a sender of thousands the second encoding.
+        vars(signed)["encoded"] = content + encode_as(Signature, signed.signature)
+        return signed
 
     @classmethod
     def decode(cls, encoded: bytes, *, protocol: int = PROTOCOL_VERSION) -> Transaction:
