@@ -89,7 +89,7 @@ impl Payment<'_> {
 
     /// Identical calls have the same hash.
     fn call(&self) -> Hash {
-        let call = (self.nodes.chain, self.key.public_key(), self.operations);
+        let call = (self.nodes.chain, self.key.address(), self.operations);
         hash(Domain::TransactionPayload, &codec::encode(&call))
     }
 
@@ -119,6 +119,11 @@ impl Payment<'_> {
                 return Ok(None);
             }
             Some(fate) => Ok(Delivered::Proven(fate)),
+            // Only one key of an account is valid for a nonce, so only one of the two can be applied.
+            None if signed.transaction.sender != self.key.public_key() && is_unused() => {
+                held.forget();
+                return Ok(None);
+            }
             None if is_late && !(was_refused && is_unused()) => {
                 return Err(already_sent(&signed, None));
             }
