@@ -11,7 +11,7 @@ from orders import RowList, Verdict
 from promises import Promise, expect
 from sending import a_payment, an_operation, can_govern, can_send, govern, somebody
 from sheets import write_sheet
-from users import CommandLine, Library, User, order_for
+from users import CommandLine, Library, User
 from world import PATIENT_SECONDS, PEOPLE, World, step
 
 from tintype import Transaction, Transfer
@@ -35,9 +35,10 @@ def payer_of(world: World, invoice: Transaction) -> str:
 
 def request_for(world: World, invoice: Transaction, user: User) -> dict[str, Any]:
     payer, first = payer_of(world, invoice), invoice.operations[0]
-    order = order_for(world.draft(payer, invoice.operations[:-1])) | {"reference": reference_of(invoice)[1]}
+    order = world.request_for(world.draft(payer, invoice.operations[:-1]))
+    order |= {"reference": reference_of(invoice)[1], "again": False}
     if isinstance(first, Transfer) and world.chain.state.settings.has_unit and world.has_caught_up():
-        order["typed"] = f"{first.amount // 100}.{first.amount % 100:02}EUR"
+        order |= {"typed": f"{first.amount // 100}.{first.amount % 100:02}EUR", "raw": False}
     world.note(f"{payer} sends {order['reference']} with {user.name}: {invoice.operations!s:.130}")
     seconds = PATIENT_SECONDS if world.serves_users() else 1
     return {"key": str(world.key_files[payer]), "orders": [order], "seconds": seconds, "valid_for": None, "waits": True}
@@ -115,23 +116,34 @@ def repeat_invoice(world: World) -> None:
 
 @step(2, has_references)
 def pay_invoices_in_list(world: World) -> None:
-    """One is paid alone before the list, and `repeat_invoice` sends them after it."""
-    payer = somebody(world)
+    """One may be paid alone before the list, and `repeat_invoice` sends them after it.
+
+    A column `reference` records its references with no option, but stops at one that was used before.
+    """
+    payer, column = somebody(world), world.random.choice(("invoice", "reference"))
     stem = world.new_folder("invoices")
     invoices = []
     rows: list[dict[str, object]] = []
     for number in range(3):
         payment = Transfer(world.address(somebody(world)), world.random.randrange(100))
-        rows.append({"to": payment.to, "amount": payment.amount, "invoice": f"{stem.name}/{number}"})
+        rows.append({"to": payment.to, "amount": payment.amount, column: f"{stem.name}/{number}"})
         invoices.append(world.draft(payer, [payment, note("reference", f"{stem.name}/{number}")]))
     world.orders.invoices += invoices
     world.orders.labels.append(RowList(world.address(payer), stem.name, ()))
-    send(world, world.random.choice(invoices))
-    options = ["--label", stem.name, "--reference-column", "invoice", "--key", world.key_files[payer], "--yes"]
+    if column == "invoice" or world.random.random() < 0.3:
+        send(world, world.random.choice(invoices))
+    used = {reference_of(invoice) for invoice in invoices} & world.chain.state.references.keys()
+    must_stop = column == "reference" and used and world.is_calm() and world.has_caught_up()
+    options = ["--label", stem.name, "--key", world.key_files[payer], "--yes", "--new-address", "--raw"]
+    options += ["--reference-column", column] if column == "invoice" else []
     options += ["--timeout", PATIENT_SECONDS if world.serves_users() else 1]
     answer = world.command_line().run("tx", "pay", write_sheet(stem, rows, world.random), *options)
     world.note(f"{payer} pays {stem.name} as a list: {answer.get('error', 'done')!s:.200}")
     world.chain.advance()
+    if must_stop:
+        now_used = {reference_of(invoice) for invoice in invoices} & world.chain.state.references.keys()
+        expect("error" in answer and now_used == used, Promise.REFERENCE, f"{used} is used, but a list says {answer}")
+        return
     for row in answer.get("results", ()):
         first = world.chain.state.references.get(reference_of(invoices[row["row"] - 1]))
         is_done = row["status"] in ("done", "already_done")

@@ -61,6 +61,12 @@ def cells_of(row: Transfer, wanted: RowList) -> dict[str, object]:
     return cells | ({"memo": TEXTS[row.amount % len(TEXTS)]} if wanted.has_memos else {})
 
 
+def has_twin(world: World, wanted: RowList) -> bool:
+    """Whether its sender has paid the same rows under another label."""
+    others = (one for one in world.orders.lists if one.sender == wanted.sender and one.label != wanted.label)
+    return any(Counter(one.rows) == Counter(wanted.rows) for one in others)
+
+
 def words_for(world: World, wanted: RowList) -> list[object]:
     """A command for the list. Each has a file in a form of its own, and its own folder and nodes."""
     random, stem, line = world.random, world.new_folder("rows"), world.command_line()
@@ -75,6 +81,7 @@ def words_for(world: World, wanted: RowList) -> list[object]:
         file = write_sheet(stem, payments, random)
         # The memo 007 after a whole amount looks like its last three digits.
         words = ["pay", file] if wanted.is_in_unit else ["pay", file, "--trust-columns"]
+        words += ["--new-address", *["--raw"] * (not wanted.is_in_unit), *["--again"] * has_twin(world, wanted)]
     if random.random() < 0.5 or not all(map(is_payable, wanted.rows)):
         words.append("--force")
     sender = next(name for name in PEOPLE if world.address(name) == wanted.sender)
@@ -188,6 +195,22 @@ def repeat_list(world: World) -> None:
     send(world, wanted)
 
 
+def paid_lists(world: World) -> list[RowList]:
+    """Those that have paid a row, and can be written as before."""
+    lists = (one for one in world.orders.lists if isinstance(one.rows[0], Transfer) and not has_twin(world, one))
+    return [one for one in lists if one.applied(world.chain) and one.is_in_unit <= world.chain.state.settings.has_unit]
+
+
+@step(1, lambda world: world.is_calm() and paid_lists(world))
+def mistype_label(world: World) -> None:
+    world.settle()
+    wanted = world.random.choice(paid_lists(world))
+    world.note(f"{wanted.label} is run under another label")
+    words = words_for(world, replace(wanted, label=f"{wanted.label}x"))
+    _, answer = command(world.program, *(word for word in words if word != "--again"))
+    expect(answer.get("error", {}).get("code") == "already_sent", Promise.ROW, f"the same rows get {answer!s:.400}")
+
+
 @step(1, lambda world: world.is_calm())
 def transfer_all(world: World) -> None:
     world.settle()
@@ -200,7 +223,7 @@ def transfer_all(world: World) -> None:
         return state.balances.get(sender, -1) - state.fee(world.draft(name, [Transfer(to, 0)])) - deposit
 
     is_busy = any(order.draft.sender == sender for order in world.orders.open())
-    options = ["--key", world.key_files[name], "--yes", "--timeout", PATIENT_SECONDS]
+    options = ["--key", world.key_files[name], "--yes", "--new-address", "--again", "--timeout", PATIENT_SECONDS]
     verdict = Verdict.read(line.run("tx", "transfer", sender, to, "all", *options))
     world.note(f"{name} sends all to {to:.8} with {line.name}: {verdict.status} {verdict.code or ''}")
     chain.advance()

@@ -29,11 +29,11 @@ def peers(world: World) -> set[str]:
 
 
 def switch(world: World) -> None:
-    closes = not world.chain.state.access.is_private
+    closes, is_storage_free = not world.chain.state.access.is_private, not world.chain.state.approved.entry_deposit
     for node in world.net.nodes if closes else ():
         if not world.chain.state.is_peer(node.key.public_key):
             admit(world, node)
-    govern(world, "network", "private" if closes else "open")
+    govern(world, "network", *(["private"] if closes else ["open", *["--force"] * is_storage_free]))
     expect(world.chain.state.access.is_private == closes, Promise.ONCE, "the network is as before")
 
 

@@ -107,6 +107,8 @@ class Orders:
         self.labels: list[RowList] = []
         # What users have sent under a reference, however often.
         self.invoices: list[Transaction] = []
+        # The contents of calls that ended without a block. Their senders would take an equal call for a repeat.
+        self.noted: set[tuple[str, tuple[Operation, ...]]] = set()
 
     def add(self, draft: Transaction) -> Order:
         self.all.append(Order(draft, self.chain.height))
@@ -115,6 +117,8 @@ class Orders:
     def tell(self, order: Order, verdict: Verdict) -> None:
         """Judges what can be judged at once, and keeps the verdict for later steps."""
         self.chain.advance()
+        if verdict.height is None:
+            self.noted.add(order.content)
         if verdict.height is not None:
             found = self.chain.executed.get(verdict.id or "")
             truth = found and (found.height, found.effect.outcome, found.effect.outcome == "applied")

@@ -10,6 +10,9 @@ class Promise(Enum):
     FINAL = '"Failed" is final'
     TWO = "Two identical payments are separate transactions"
     REFERENCE = "A reference is applied once, and a retry returns the first result"
+    REPEAT = "The repeat of an undecided call takes its transaction over"
+    SLIP = "Nothing is signed for hex that nobody knows, or for an amount with two readings"
+    CURRENT = "A read of the present is current, or fails"
     WAITED = "Pending transactions survive a restart or a restore"
     REFUSAL = "A refused transaction does not block others"
     BACKLOG = "No payment fails because it overtook a backlog"

@@ -10,7 +10,8 @@ from world import EVERYBODY, World, step
 
 from tintype import Genesis, verify_answer
 
-LATER_SECONDS = 400 * 24 * 3600
+# An auditor verifies 400 days later, or with a clock that is five minutes slow.
+CLOCK_ERRORS_SECONDS = (400 * 24 * 3600, -300)
 KEPT_PROOFS_MAX = 3
 
 
@@ -35,6 +36,17 @@ def has_transaction(node: Node, id: object) -> bool:
     return bool(height and node.get(f"blocks/{height}"))
 
 
+def judge_file_of_transaction(world: World, saved: Any) -> None:
+    """It proves one transaction by its path, and fails with any other outcome."""
+    unproven = saved.keys() & {"block", "message", "movements", "fee"}
+    expect("inclusion" in saved and not unproven, Promise.READ, f"a saved transaction has the fields {list(saved)}")
+    outcome = "insufficient_balance" if saved["inclusion"]["outcome"] == "applied" else "applied"
+    file = world.new_folder("forgery")
+    file.write_text(json.dumps(saved | {"inclusion": saved["inclusion"] | {"outcome": outcome}}))
+    code, report = command(world.program, "verify", "answer", file, "--genesis", world.net.genesis_file)
+    expect(code == 4, Promise.READ, f"a proof with another outcome gives {report!s:.500}")
+
+
 @step(3, lambda world: can_send(world) and world.is_calm())
 def save_proof(world: World) -> None:
     world.settle()
@@ -46,13 +58,16 @@ def save_proof(world: World) -> None:
     if code != 0 and line[0] == "tx" and not any(has_transaction(node, line[1]) for node in holders):
         return
     expect(code == (3 if "absent" in truth else 0), Promise.READ, f"no proof of {line}: {answer!s:.500}")
+    if line[0] == "tx":
+        judge_file_of_transaction(world, answer)
     file, genesis = world.new_folder("proof"), world.new_folder("genesis")
     file.write_text(json.dumps(answer))
     genesis.write_text(json.dumps(world.net.genesis))
     saved = [*world.kept.get("proofs", ()), (file, genesis, world.net.chain_id, truth)]
     world.kept["proofs"] = saved[-KEPT_PROOFS_MAX:]
+    clock = world.random.choice(CLOCK_ERRORS_SECONDS)
     for file, genesis, chain_id, truth in saved:
-        code, report = command(world.program, "verify", "answer", file, "--genesis", genesis, clock=LATER_SECONDS)
+        code, report = command(world.program, "verify", "answer", file, "--genesis", genesis, clock=clock)
         is_true = code == 0 and report["proven"] | truth == report["proven"]
         expect(is_true, Promise.READ, f"{file.name} shows {report!s:.500}, and not {truth}")
         in_python = verify_answer(file.read_text(), Genesis.load(genesis)).proven

@@ -1,18 +1,27 @@
 """Steps in which users read. Each answer is compared with the model at the height that it names."""
 
+import time
 from collections.abc import Callable
+from copy import copy
+from dataclasses import replace
 from typing import Any
 
 from model import Model, Record
-from nodes import Node, command
+from nodes import Node, command, environment
 from orders import Verdict
 from promises import Promise, expect
 from sending import KEYS, can_send, has_programs
-from users import CommandLine, User
+from users import LIBRARIES, CommandLine, Library, User
 from world import EVERYBODY, World, step
 
 FOLLOW_SECONDS = 60
 FOLLOWED_BLOCKS_MAX = 60
+# The default limit on the age of a read's block.
+AGE_SECONDS_MAX = 60
+
+
+def age_of(world: World, height: int) -> float:
+    return time.time() - world.chain.blocks[height].header.time / 1000
 
 
 def holders(user: User, path: str, height: int = 1) -> set[Node]:
@@ -35,9 +44,12 @@ def read(world: World, do: str, path: str, promise: Promise = Promise.READ, **re
     before = holders(user, path, world.chain.height)
     if do == "tx":
         before = {node for node in before if has_indexed(node, path)}
+    height = world.chain.height
     answer = user.ask(do, **request)
     world.chain.advance()
     fields = answer | answer.get("error", {})
+    if fields.get("code") == "behind" and "height" not in request and age_of(world, height) > AGE_SECONDS_MAX:
+        return user, None
     if "error" not in answer or fields.get("code") == "not_found" and fields.get("verified") or "status" in answer:
         return user, answer
     names = [node.name for node in before & holders(user, path)]
@@ -52,9 +64,12 @@ def read_state(
     if world.random.random() < 0.3:
         request["height"] = max(world.first_block, world.chain.height - world.random.choice((1, 10, 70)))
         path += f"?height={request['height']}"
+    began = time.time()
     user, answer = read(world, do, path, **request)
     if answer:
         height = answer["height"]
+        age = age_of(world, height) - (time.time() - began) if height in world.chain.blocks else 0
+        expect("height" in request or age <= AGE_SECONDS_MAX, Promise.CURRENT, f"{user.name} reads a block of {age} s")
         is_named = height <= world.chain.height and height == request.get("height", height) and answer["verified"]
         expect(is_named, Promise.READ, f"{user.name} gets {answer!s:.400} for {request}")
         said, truth = check(world.chain.states[height], answer)
@@ -88,6 +103,27 @@ def read_account(world: World) -> None:
         return (answer.get("balance"), answer.get("nonce", 0)), truth
 
     read_state(world, "account", f"accounts/{address}", check, name=address)
+
+
+@step(0.7, lambda world: world.is_calm())
+def read_an_hour_later(world: World) -> None:
+    """To a user whose clock is an hour ahead, every node is behind. Only reads that ask for the past work."""
+    world.settle()
+    net, name = copy(world.net), world.random.choice((*LIBRARIES, ""))
+    net.program = replace(world.program, env=environment(world.program, 3600))
+    user = Library(name, net, net.outermost()) if name else CommandLine(net, net.front, None, also_as_text=False)
+    world.note(f"{user.name} reads with a clock that is an hour ahead")
+    account, height = world.address("faucet"), min(node.ready_height() for node in user.nodes)
+    for do, request in ("account", {}), ("history", {"account": account}), ("statement", {"period": [None, None]}):
+        if do == "account" or world.random.random() < 0.3:
+            error = user.ask(do, name=account, **request).get("error", {})
+            expect(error.get("code") == "behind", Promise.CURRENT, f"{user.name} reads an old {do}: {error}")
+    options: list[dict[str, object]] = [{"height": height}, {"max-age": "2h"}]
+    for option in options[: 1 if name else 2]:
+        answer = user.ask("account", name=account, **option)
+        expect(answer.get("verified"), Promise.CURRENT, f"{user.name} cannot read with {option}: {answer}")
+    if isinstance(user, Library):
+        user.close()
 
 
 def balances(state: Model, answer: Any) -> tuple[Any, Any]:
@@ -168,6 +204,8 @@ def look_up(world: World) -> None:
     found = world.chain.executed.get(order.verdict.id or "")
     path = f"blocks/{found.height}" if found and found.height >= world.past_from else "blocks/none"
     _, answer = read(world, "tx", path, name=order.verdict.id)
+    if answer and answer.get("height") and "status" in answer:
+        expect(answer.get("verified"), Promise.READ, f"a transaction in a block is not verified: {answer!s:.400}")
     if answer and "status" in answer:
         orders.tell(order, Verdict.read(answer))
 

@@ -26,6 +26,7 @@ import invoices  # noqa: F401
 import lists  # noqa: F401
 import proofs  # noqa: F401
 import relays  # noqa: F401
+import repeats  # noqa: F401
 import restoring  # noqa: F401
 import statements  # noqa: F401
 import tokens  # noqa: F401

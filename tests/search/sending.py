@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 from nodes import Layout, Node, Role, command, succeed
 from orders import Verdict
 from promises import Promise, expect
-from users import order_for
+from users import CommandLine, order_for
 from world import EVERYBODY, LAST_VALID, PATIENT_SECONDS, PEOPLE, SOME_NODE, TICKER, World, step
 
 from tintype import (
@@ -21,6 +21,7 @@ from tintype import (
     Transfer,
     call,
     deploy,
+    format_address,
     renounce,
 )
 
@@ -246,7 +247,7 @@ def sign_and_send(world: World) -> None:
     """The same bytes are one payment, however often and wherever they are sent."""
     sender, line = somebody(world), world.command_line()
     draft = world.draft(sender, [an_operation(world, sender)])
-    document = line.run(*line.words_for(order_for(draft), str(world.key_files[sender])), "--sign-only")
+    document = line.run(*line.words_for(world.request_for(draft), str(world.key_files[sender])), "--sign-only")
     if "error" in document:
         return
     order, file = world.orders.add(draft), world.new_folder("signed")
@@ -271,13 +272,27 @@ def dry_run(world: World) -> None:
     sender, line, before = somebody(world), world.command_line(), len(world.chain.executed)
     state = world.chain.upcoming()
     draft = world.draft(sender, [an_operation(world, sender)], state.nonces.get(world.address(sender), 0))
-    answer = line.run(*line.words_for(order_for(draft), str(world.key_files[sender])), "--dry-run")
+    answer = line.run(*line.words_for(world.request_for(draft), str(world.key_files[sender])), "--dry-run")
     world.note(f"{sender} tries {draft.operations!s:.110} with {line.name}")
     world.chain.advance()
     if world.is_calm() and len(world.chain.executed) == before:
         is_applied = state.admits(draft) and state.execute(draft, 0).outcome == "applied"
         is_true = (answer.get("status") == "would_commit") == is_applied
         expect(is_true, Promise.RULES, f"a dry run says {answer!s:.400}")
+
+
+@step(1.5, lambda world: world.is_calm())
+def slip(world: World) -> None:
+    """A payment to hex with a wrong digit, or one of a bare amount on a chain with a unit."""
+    world.settle()
+    user, to = world.user(), world.address(somebody(world))
+    is_bare = world.chain.state.settings.has_unit and isinstance(user, CommandLine) and world.random.random() < 0.5
+    to, code = (to, "usage") if is_bare else (to[:-1] + ("0" if to[-1] != "0" else "1"), "new_address")
+    world.note(f"the faucet slips with {user.name}, and must get {code}")
+    order = order_for(world.draft("faucet", [Transfer(to, 50)])) | {"raw": not is_bare}
+    request = {"key": str(world.key_files["faucet"]), "seconds": PATIENT_SECONDS, "valid_for": None, "waits": True}
+    [answer] = user.ask("send", **request, orders=[order])
+    expect(Verdict.read(answer) == Verdict("failed", code=code), Promise.SLIP, f"{user.name} answers {answer}")
 
 
 def can_govern(world: World) -> bool:
@@ -316,7 +331,8 @@ def set_fees(world: World) -> None:
     random, now = world.random, world.chain.state.approved
     per_kib = random.choice([price for price in (0, 10, 100, 1000) if price != now.per_kib])
     per_fuel, collector = random.choice((0, 100, 20_000)), world.address(random.choice(("faucet", "carol", "frank")))
-    govern(world, "fees", "--per-kib", per_kib, "--per-million-fuel", per_fuel, "--collector", collector, "--yes")
+    prices = ("--per-kib", per_kib, "--per-million-fuel", per_fuel, "--raw")
+    govern(world, "fees", *prices, "--collector", format_address(collector), "--yes")
     expect(world.chain.state.settings.per_kib == per_kib, Promise.ONCE, "the fees are not in force")
 
 
@@ -324,7 +340,8 @@ def set_fees(world: World) -> None:
 def set_parameters(world: World) -> None:
     """Small blocks make backlogs."""
     deposit = world.random.choice([price for price in (0, 1, 300) if price != world.chain.state.approved.entry_deposit])
-    govern(world, "parameter", "entry_deposit", deposit, "block_bytes_max", world.random.choice((1 << 18, 1 << 21)))
+    block_bytes = world.random.choice((1 << 18, 1 << 21))
+    govern(world, "parameter", "entry_deposit", deposit, "block_bytes_max", block_bytes, "--raw")
     expect(world.chain.state.settings.entry_deposit == deposit, Promise.ONCE, "the parameter is not in force")
 
 

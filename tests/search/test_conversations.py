@@ -6,6 +6,7 @@ on the real chain once the mock has passed on all that it ever got.
 """
 
 import itertools
+import json
 import shutil
 import time
 import unittest
@@ -48,10 +49,11 @@ class TooSlow(Exception):
 class Chain:
     """The real node, which the test reads and writes without any sender."""
 
-    def __init__(self, program):
-        self.url = program.url("testnet/node0")
-        self.id = program.status("testnet/node0")["chain_id"]
-        self.faucet, self.lock = SecretKey.load(program.folder / "testnet/keys/faucet"), Lock()
+    def __init__(self, program, name, options=""):
+        self.folder = program.folder / name
+        program.start_testnet(f"--validators 1 --snapshot-interval {LAST_VALID} --dir {name} {options}")
+        self.url, self.id = program.url(f"{name}/node0"), program.status(f"{name}/node0")["chain_id"]
+        self.faucet, self.lock = SecretKey.load(self.folder / "keys/faucet"), Lock()
         self.nonces = itertools.count(self.account(self.faucet.address)["nonce"])
 
     def account(self, address):
@@ -83,22 +85,25 @@ class Talk(unittest.TestCase):
 
     def __init__(self, program, chain, cleanup, name, hurried_seconds):
         super().__init__()
-        self.chain, self.cleanup, self.name, self.hurried_seconds = chain, cleanup, name, hurried_seconds
-        self.payer, self.recipient = SecretKey.create(), SecretKey.create()
-        chain.fund(self.payer, self.recipient)
-        self.desk = program.folder / self.payer.address
+        self.cleanup, self.name, self.hurried_seconds = cleanup, name, hurried_seconds
+        self.program = replace(program, env=dict(program.env), cleanup=cleanup)
+        self.recipient, self.amount = SecretKey.create(), AMOUNT
+        self.desk = program.folder / self.recipient.address
         self.desk.mkdir()
         self.key_file = self.desk / "payer"
         self.key_file.touch(0o600)
-        self.key_file.write_text(self.payer.seed)
-        self.program = replace(program, env=dict(program.env), cleanup=cleanup)
-        self.liar, self.amount = Liar(chain.url), AMOUNT
+        self.use_account(chain, SecretKey.create())
 
-    def begin(self, lie, has_second_node=False, trusts=True):
+    def use_account(self, chain, payer):
+        self.chain, self.payer, self.liar = chain, payer, Liar(chain.url)
+        self.key_file.write_text(payer.seed)
+        chain.fund(payer, self.recipient)
+
+    def begin(self, lie, has_second_node=False, trusts=True, answer=None):
         self.liar.lie = lie
-        urls = [self.cleanup.enter_context(proxy(self.chain.url, self.liar.answer)), self.chain.url]
+        urls = [self.cleanup.enter_context(proxy(self.chain.url, answer or self.liar.answer)), self.chain.url]
         urls = urls[: 1 + has_second_node]
-        genesis = shutil.copy(self.program.folder / "testnet/genesis.json", self.desk) if trusts else ""
+        genesis = shutil.copy(self.chain.folder / "genesis.json", self.desk) if trusts else ""
         net = SimpleNamespace(program=self.program, genesis_file=genesis)
         if self.name == "commands":
             self.user = CommandLine(net, self.desk, SimpleNamespace(name="all", url=",".join(urls)), also_as_text=False)
@@ -144,6 +149,8 @@ class Talk(unittest.TestCase):
     def check_report(self, answer):
         """A reported block is the true one, and a command's exit code agrees with its status."""
         verdict = Verdict.read(answer)
+        if verdict.code == "verification_failed" and not verdict.id:
+            return
         if verdict.code == "already_sent":
             verdict = Verdict("failed")
         if verdict.status == "committed" or verdict.status == "failed" and verdict.height:
@@ -219,6 +226,34 @@ def is_not_fooled_by_decoys(talk, lie):
         "same key": chain.commit(talk.payer.for_account(third.address), 1, any_transfer),
     }
     is_not_fooled(talk, lie)
+
+
+def is_not_fooled_by_an_approval(talk):
+    """A validator's approval of an upgrade has the nonce 0, but does not use it."""
+    name = f"{talk.desk.name}-testnet"
+    talk.cleanup.callback(talk.program.run, f"testnet down --dir {name}")
+    chain = Chain(talk.program, name, "--protocol 10")
+    talk.program(f"tx upgrade 11 --dir {name}")
+    blocks = (fetch(f"{chain.url}/v1/blocks/{height}?details=true") for height in itertools.count(1))
+    approval = next(tx for block in blocks for tx in block["transactions_detail"] if tx["role"] == "upgrade")
+    talk.use_account(chain, SecretKey.load(chain.folder / "node0/key"))
+    talk.liar.decoys["approval"] = approval["id"]
+    is_not_fooled(talk, Lie(lies.STALE, lies.decoy("approval")))
+    talk.assertEqual({payment.nonce for payment in talk.liar.payments.values()}, {0})
+
+
+def is_not_fooled_by_another_reference(talk):
+    """The node answers for an unused reference with the record of a used one."""
+
+    def answer(path, body):
+        if "INV-2" in path and (found := talk.liar.get(path.replace("INV-2", "INV-1"))):
+            return 200, json.dumps(found).replace("INV-1", "INV-2").encode()
+        return talk.liar.answer(path, body)
+
+    talk.begin(HONEST, answer=answer)
+    talk.assert_decided(talk.pay(reference="INV-1"), repeated=False)
+    if talk.pay_in_a_hurry(reference="INV-2").get("status") == "committed":
+        talk.assert_paid(2)
 
 
 def repeats_a_refusal(talk, code, passes_on, **setting):
@@ -374,6 +409,8 @@ CONVERSATIONS: dict[str, Callable[[Talk], None]] = {
     "a race against an equal payment": partial(loses_a_race, to_an_equal_payment=True),
     "a race at 0.1.7": loses_a_race_without_proof,
     "a race at 0.1.7, with a second node": loses_a_race_at_an_old_node,
+    "stale_nonce, and the payer's approval of an upgrade": is_not_fooled_by_an_approval,
+    "a reference, and the record of another one": is_not_fooled_by_another_reference,
     "a failure at 0.1.7": partial(finds_the_result, lie=Lie(is_old=True), **TOO_MUCH),
     **{
         f"{code} for a payment that is passed on {'at once' if passes_on else 'later'}": partial(
@@ -399,8 +436,7 @@ CONVERSATIONS: dict[str, Callable[[Talk], None]] = {
 class Conversations(Scene):
     @classmethod
     def prepare(cls):
-        cls.program.start_testnet(f"--validators 1 --snapshot-interval {LAST_VALID}")
-        cls.chain = Chain(cls.program)
+        cls.chain = Chain(cls.program, "testnet")
 
     def converse(self, name, script):
         for seconds in HURRIED_SECONDS:

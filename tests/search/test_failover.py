@@ -5,7 +5,6 @@ trouble. Each task gets a user of its own, because what one task finds out about
 """
 
 import json
-import os
 import shutil
 import time
 from collections import Counter
@@ -19,7 +18,7 @@ from harness.proxy import proxy
 from harness.scene import Scene
 from users import LIBRARIES, CommandLine, Library, order_for
 
-from tintype import Client, SecretKey, Sender, Transaction, Transfer
+from tintype import Client, Genesis, SecretKey, Sender, Transaction, Transfer
 
 USERS = ("commands", *LIBRARIES)
 # With `companion` as its peer, node0 still calls itself ready.
@@ -41,12 +40,13 @@ QUIET_SECONDS = 14
 
 
 def new_address():
-    return os.urandom(32).hex()
+    return SecretKey.create().address
 
 
 def pay(user, key_file, to, count=1, seconds=PATIENT_SECONDS):
     order = order_for(Transaction.sign(SecretKey.load(key_file), "00" * 32, 0, 1, [Transfer(to, 1)]))
-    return user.ask("send", key=str(key_file), orders=[order] * count, seconds=seconds, valid_for=None, waits=True)
+    orders = [order | {"new_address": True}] * count
+    return user.ask("send", key=str(key_file), orders=orders, seconds=seconds, valid_for=None, waits=True)
 
 
 class Users(Scene):
@@ -73,7 +73,7 @@ class Testnet(Users):
         cls.program("testnet add companion")
         cls.make_desk(cls.program)
         cls.urls = [cls.program.url(f"testnet/node{number}") for number in range(4)]
-        cls.healthy = Client(cls.urls[3])
+        cls.healthy = Client(cls.urls[3], trust=Genesis.load(cls.program.folder / "desk/genesis.json"))
         cls.faucet = Sender(cls.healthy, SecretKey.load(cls.program.folder / "testnet/keys/faucet"))
 
     def setUp(self):
@@ -131,7 +131,8 @@ class Testnet(Users):
     def check_list(self, user, key_file):
         to = new_address()
         (self.program.folder / to).write_text("to,amount" + f"\n{to},1" * 70)
-        paid = user.run("tx", "pay", to, "--label", "list", "--key", key_file, "--timeout", PATIENT_SECONDS)
+        options = ("--label", "list", "--key", key_file, "--new-address", "--timeout", PATIENT_SECONDS)
+        paid = user.run("tx", "pay", to, *options)
         self.assert_has(paid, done=70)
         self.assertEqual(self.healthy.account(to, min_height=paid["results"][-1]["height"]).balance, 70)
 

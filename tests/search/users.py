@@ -66,6 +66,20 @@ def order_for(draft: Transaction) -> dict[str, Any]:
     return {"draft": draft.encoded.hex(), "operations": [as_json(operation) for operation in own_operations(draft)]}
 
 
+def addresses_in(draft: Transaction) -> list[str]:
+    """Those that its operations give something to."""
+    found: list[str] = []
+    for operation in own_operations(draft):
+        match operation:
+            case Transfer(to, _):
+                found.append(to)
+            case CreateSpace(_, writers) | SetWriters(_, writers):
+                found += writers
+            case Put("") if words_of(operation)[0].endswith("-owner"):
+                found.append(words_of(operation)[1])
+    return found
+
+
 def command_for(reserved: list[str]) -> list[str]:
     match reserved:
         case ["key", public_key]:
@@ -132,7 +146,7 @@ class CommandLine:
         if do == "events":
             return self._events(**request)
         words = self._query(do, request) + [
-            word for name in ("height", "before") if name in request for word in (f"--{name}", request[name])
+            word for name in ("height", "before", "max-age") if name in request for word in (f"--{name}", request[name])
         ]
         if self.also_as_text:
             command(self.program, *self.place, *words, as_text=True)
@@ -153,7 +167,7 @@ class CommandLine:
             case (Transfer(to, amount), Put("", b"memo", memo)):
                 words = ["tx", "transfer", draft.sender, to, order.get("typed", amount), f"--memo={memo.decode()}"]
             case (Transfer(to, amount),):
-                words = ["tx", "transfer", draft.sender, to, amount]
+                words = ["tx", "transfer", draft.sender, to, order.get("typed", amount)]
             case (CreateSpace(space, writers) | SetWriters(space, writers) as operation,):
                 verb = "create" if isinstance(operation, CreateSpace) else "writers"
                 words = ["tx", "space", verb, space, *(word for one in writers for word in ("--writer", one))]
@@ -168,7 +182,7 @@ class CommandLine:
             case _:
                 words = ["tx", "batch", self._file(json.dumps(operations, separators=(",", ":")).encode())]
         words += ["--reference", order["reference"]] if "reference" in order else []
-        flags = [f"--{name.replace('_', '-')}" for name in ("again", "new_address") if order.get(name)]
+        flags = [f"--{name.replace('_', '-')}" for name in ("again", "new_address", "raw") if order.get(name)]
         return [*words, "--key", key, *flags]
 
     def _file(self, content: bytes) -> str:

@@ -10,10 +10,10 @@ from typing import Any
 from certified import Chain, Logs
 from harness.program import Program
 from nodes import Layout, Network, Node, succeed, wait
-from orders import Order, Orders, Verdict
+from orders import Order, Orders, Verdict, content_of
 from promises import Promise, expect
 from sheets import write_sheet
-from users import LIBRARIES, CommandLine, Library, User, order_for
+from users import LIBRARIES, CommandLine, Library, User, addresses_in, order_for
 
 from tintype import Operation, SecretKey, Transaction, Transfer
 
@@ -66,7 +66,7 @@ class World:
         self.ring = program.folder / "ring"
         for key in (succeed(program, "keys", "add", name, "--dir", self.ring) for name in REKEYED):
             rows.append({"address": key["address"], "balance": 10**7})
-        options += ["--accounts-file", write_sheet(self.new_folder("accounts"), rows, random).name]
+        options += ["--accounts-file", write_sheet(self.new_folder("accounts"), rows, random).name, "--new-address"]
         options += ["--private"] if protocol >= 10 and random.random() < 0.6 else []
         followers = ["--followers", 1 if validators > 1 else 2]
         options += ["--sentries", *followers] if layout is Layout.SENTRIES else random.choice(([], [], followers))
@@ -175,6 +175,16 @@ class World:
         state = self.chain.state
         return next((name for name, key in self.keys.items() if state.signs_for(key.public_key, account)), None)
 
+    def request_for(self, draft: Transaction) -> dict[str, Any]:
+        """A new payment, with only those confirmations that its user may need."""
+        state, is_current = self.chain.state, self.is_calm() and self.has_caught_up()
+        flags = {
+            "again": content_of(draft) in self.orders.noted,
+            "new_address": not is_current or any(one not in state.balances for one in addresses_in(draft)),
+            "raw": not is_current or state.approved.has_unit,
+        }
+        return order_for(draft) | {name: True for name, is_needed in flags.items() if is_needed}
+
     def send(self, user: User, sender: str, group: Sequence[Sequence[Operation]], valid_for: int | None = None) -> bool:
         """Sends each list of operations as a transaction, at once and with one sender. Returns whether it waited."""
         orders = [self.orders.add(self.draft(sender, operations)) for operations in group]
@@ -192,9 +202,16 @@ class World:
     def ask_to_send(self, user: User, sender: str, orders: list[Order], waits: bool, valid_for: int | None) -> Any:
         shown = "; ".join(f"{order.draft.operations!s:.110}" for order in orders)
         self.note(f"{sender} sends with {user.name}{'' if waits else ', in a hurry'}, valid for {valid_for}: {shown}")
-        request = {"key": str(self.key_files[sender]), "orders": [order_for(order.draft) for order in orders]}
+        requests = [self.request_for(order.draft) for order in orders]
+        for order, wanted in zip(orders, requests, strict=True):
+            # An equal call that is under way can end without a block before this one begins.
+            twins = (one for one in self.orders.all if one is not order and one.verdict.is_open)
+            if any(one.content == order.content for one in twins):
+                is_safe = waits and not valid_for and self.is_calm() and self.chain.upcoming().can_pay(order.draft)
+                wanted |= {} if is_safe else {"again": True}
         seconds = PATIENT_SECONDS if waits else 1 if user.name in LIBRARIES else 5
-        return user.ask("send", **request, seconds=seconds, valid_for=valid_for, waits=waits)
+        key = str(self.key_files[sender])
+        return user.ask("send", key=key, orders=requests, seconds=seconds, valid_for=valid_for, waits=waits)
 
     def record(self, user: User, orders: list[Order], answers: list[Any]) -> None:
         for order, answer in zip(orders, answers, strict=True):
