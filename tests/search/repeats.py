@@ -3,8 +3,6 @@
 import shutil
 from collections.abc import Callable
 from contextlib import ExitStack
-from types import SimpleNamespace
-from typing import Any
 
 import lies
 from harness.proxy import proxy
@@ -13,7 +11,7 @@ from operating import heal_all
 from orders import Order, Verdict
 from promises import Promise, expect
 from sending import a_payment, an_operation, can_send, somebody
-from users import LIBRARIES, CommandLine, Library, User
+from users import LIBRARIES, Library, User, user_of
 from world import PATIENT_SECONDS, World, step
 
 LIES = lies.WITH_A_PROOF | lies.ABOUT_A_SUCCESS | lies.ABOUT_A_FAILURE | lies.ABOUT_A_WITHHELD_ONE
@@ -41,15 +39,13 @@ def send_until_told(world: World, user: User, sender: str, order: Order, *change
 
 
 def new_user(world: World, urls: list[str], cleanup: ExitStack) -> User:
-    nodes: list[Any] = [SimpleNamespace(name=url, url=url) for url in urls]
-    if name := world.random.choice((*LIBRARIES, "")):
-        cleanup.callback((library := Library(name, world.net, nodes)).close)
-        return library
     folder = world.new_folder("desk")
     folder.mkdir()
     shutil.copy(world.net.genesis_file, folder)
-    nodes[0].url = ",".join(urls)
-    return CommandLine(world.net, folder, nodes[0], also_as_text=False)
+    user = user_of(world.random.choice((*LIBRARIES, "commands")), world.net, folder, urls)
+    if isinstance(user, Library):
+        cleanup.callback(user.close)
+    return user
 
 
 @step(4, lambda world: world.is_calm())

@@ -7,188 +7,30 @@ on the real chain once the mock has passed on all that it ever got.
 
 import itertools
 import json
-import shutil
-import time
-import unittest
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
-from threading import Lock
-from types import SimpleNamespace
 
 import lies
-from harness.fixtures import set_clock
-from harness.program import TIMEOUT_SECONDS, eventually, fetch
-from harness.proxy import proxy
-from harness.scene import LAST_VALID, Scene
-from liar import HONEST, Liar, Lie, nothing
+from harness.program import fetch
+from harness.scene import Scene
+from liar import HONEST, Lie, nothing
 from model import reserved
 from orders import Verdict
-from users import CommandLine, Library, order_for
+from talk import AMOUNT, FUNDS, Chain, Talk, TooSlow
 
-from tintype import SecretKey, Transaction, Transfer
+from tintype import SecretKey, Transfer
 
-AMOUNT, FUNDS = 1000, 20_000
 AT_ONCE = 16
-# For calls that must end with a result, and for those that can only time out.
-PATIENT_SECONDS = TIMEOUT_SECONDS // 2
+# For calls that can only time out. If one has sent nothing by then, its conversation starts over with the next limit.
 HURRIED_SECONDS = (3, 10, 30)
 # A repeat is late after ten minutes.
 SOON_SECONDS, LATE_SECONDS = 8 * 60, 11 * 60
 EQUAL_PAYMENTS = 6
 SILENT = lies.ABOUT_A_SUCCESS["pending for ever"]
 STALLED = Lie(passes_on=False)
-
-
-class TooSlow(Exception):
-    """On a busy machine, a call in a hurry has timed out before it sent anything."""
-
-
-class Chain:
-    """The real node, which the test reads and writes without any sender."""
-
-    def __init__(self, program, name, options=""):
-        self.folder = program.folder / name
-        program.start_testnet(f"--validators 1 --snapshot-interval {LAST_VALID} --dir {name} {options}")
-        self.url, self.id = program.url(f"{name}/node0"), program.status(f"{name}/node0")["chain_id"]
-        self.faucet, self.lock = SecretKey.load(self.folder / "keys/faucet"), Lock()
-        self.nonces = itertools.count(self.account(self.faucet.address)["nonce"])
-
-    def account(self, address):
-        return fetch(f"{self.url}/v1/accounts/{address}")
-
-    def look_up(self, id):
-        return fetch(f"{self.url}/v1/transactions/{id}?wait=5")
-
-    def post(self, key, nonce, operations):
-        tx = Transaction.sign(key, self.id, nonce, LAST_VALID, operations)
-        fetch(f"{self.url}/v1/transactions", [tx.encoded.hex()])
-        return tx.id
-
-    def await_commit(self, id):
-        eventually("it is committed", lambda: self.look_up(id)["status"] == "committed")
-        return id
-
-    def commit(self, key, nonce, *operations):
-        return self.await_commit(self.post(key, nonce, operations))
-
-    def fund(self, *keys):
-        with self.lock:
-            id = self.post(self.faucet, next(self.nonces), [Transfer(key.address, FUNDS) for key in keys])
-        self.await_commit(id)
-
-
-class Talk(unittest.TestCase):
-    """One user's side of a conversation, with assertions about it."""
-
-    def __init__(self, program, chain, cleanup, name, hurried_seconds):
-        super().__init__()
-        self.cleanup, self.name, self.hurried_seconds = cleanup, name, hurried_seconds
-        self.program = replace(program, env=dict(program.env), cleanup=cleanup)
-        self.recipient, self.amount = SecretKey.create(), AMOUNT
-        self.desk = program.folder / self.recipient.address
-        self.desk.mkdir()
-        self.key_file = self.desk / "payer"
-        self.key_file.touch(0o600)
-        self.use_account(chain, SecretKey.create())
-
-    def use_account(self, chain, payer):
-        self.chain, self.payer, self.liar = chain, payer, Liar(chain.url)
-        self.key_file.write_text(payer.seed)
-        chain.fund(payer, self.recipient)
-
-    def begin(self, lie, has_second_node=False, trusts=True, answer=None):
-        self.liar.lie = lie
-        urls = [self.cleanup.enter_context(proxy(self.chain.url, answer or self.liar.answer)), self.chain.url]
-        urls = urls[: 1 + has_second_node]
-        genesis = shutil.copy(self.chain.folder / "genesis.json", self.desk) if trusts else ""
-        net = SimpleNamespace(program=self.program, genesis_file=genesis)
-        if self.name == "commands":
-            self.user = CommandLine(net, self.desk, SimpleNamespace(name="all", url=",".join(urls)), also_as_text=False)
-        else:
-            self.user = Library(self.name, net, [SimpleNamespace(url=url) for url in urls])
-
-    def use_own_clock(self):
-        """Call it before `begin`."""
-        set_clock(self.program, int(time.time()))
-        del self.program.env["FAKETIME"]
-        self.program.env |= {"FAKETIME_TIMESTAMP_FILE": str(self.desk / "clock"), "FAKETIME_NO_CACHE": "1"}
-        self.clock = 0
-        (self.desk / "clock").write_text("+0")
-
-    def skip(self, seconds):
-        self.clock += seconds
-        (self.desk / "next-clock").write_text(f"+{self.clock}")
-        (self.desk / "next-clock").replace(self.desk / "clock")
-        if self.name in ("python", "javascript"):
-            self.user.ask("skip", seconds=seconds)
-
-    def pay_many(self, count, seconds=PATIENT_SECONDS, **options):
-        draft = Transaction.sign(self.payer, self.chain.id, 0, 1, [Transfer(self.recipient.address, self.amount)])
-        orders = [order_for(draft) | options] * count
-        answers = self.user.ask(
-            "send", key=str(self.key_file), orders=orders, seconds=seconds, valid_for=None, waits=True
-        )
-        for answer in answers:
-            verdict = Verdict.read(answer)
-            self.liar.transcript.append(f"=> {verdict} {answer.get('error', {}).get('message', ''):.200}")
-        if seconds != PATIENT_SECONDS and not self.liar.payments:
-            raise TooSlow
-        for answer in answers:
-            self.check_report(answer)
-        return answers
-
-    def pay(self, **options):
-        return self.pay_many(1, **options)[0]
-
-    def pay_in_a_hurry(self, **options):
-        return self.pay(seconds=self.hurried_seconds, **options)
-
-    def check_report(self, answer):
-        """A reported block is the true one, and a command's exit code agrees with its status."""
-        verdict = Verdict.read(answer)
-        if verdict.code == "verification_failed" and not verdict.id:
-            return
-        if verdict.code == "already_sent":
-            verdict = Verdict("failed")
-        if verdict.status == "committed" or verdict.status == "failed" and verdict.height:
-            self.assertEqual(verdict, replace(Verdict.read(self.chain.look_up(verdict.id)), last_valid=None))
-        exit_codes = (1, 5) if verdict.is_open else (0,) if verdict.status == "committed" else (3,)
-        self.assertIn(answer.get("exit_code", exit_codes[0]), exit_codes, verdict)
-
-    def assert_undecided(self, answer):
-        self.assertTrue(Verdict.read(answer).is_open, "the result must be undecided")
-
-    def assert_decided(self, answer, repeated=None):
-        verdict = Verdict.read(answer)
-        wanted = ("committed", None) if self.amount == AMOUNT else ("failed", "insufficient_balance")
-        self.assertEqual((verdict.status, verdict.code), wanted)
-        self.assertTrue(verdict.height, "the result names no block")
-        if repeated is not None and verdict.status == "committed":
-            self.assertEqual(bool(answer.get("repeated")), repeated, "the field `repeated`")
-
-    def assert_paid(self, times):
-        self.liar.release()
-        for id in list(self.liar.payments):
-            eventually("no payment waits", lambda id=id: not self.is_next(id))
-        paid = self.chain.account(self.recipient.address)["balance"] - FUNDS
-        self.assertEqual(paid, times * AMOUNT, "what the recipient has got")
-
-    def is_next(self, id):
-        """Whether a payment waits, and not behind a gap."""
-        account = self.chain.account(self.payer.address)
-        return account["nonce"] <= self.liar.payments[id].nonce < account["next_nonce"]
-
-    def stop_lying(self):
-        self.liar.lie = HONEST
-        self.liar.transcript.append("the node is honest from now on")
-
-    def time_out(self, lie):
-        self.begin(lie)
-        self.assert_undecided(answer := self.pay_in_a_hurry())
-        return answer
 
 
 def finds_the_result(talk, lie, amount=AMOUNT, **setting):

@@ -16,7 +16,7 @@ from harness.hosts import network
 from harness.program import TIMEOUT_SECONDS, binary, eventually, request
 from harness.proxy import proxy
 from harness.scene import Scene
-from users import LIBRARIES, CommandLine, Library, order_for
+from users import LIBRARIES, order_for, user_of
 
 from tintype import Client, Genesis, SecretKey, Sender, Transaction, Transfer
 
@@ -52,13 +52,12 @@ def pay(user, key_file, to, count=1, seconds=PATIENT_SECONDS):
 class Users(Scene):
     def user(self, name, urls, trusts=True, program=None):
         program = program or self.program
-        desk, nodes = program.folder / "desk", [SimpleNamespace(url=url) for url in urls]
+        desk = program.folder / "desk"
         net = SimpleNamespace(program=program, genesis_file=desk / "genesis.json" if trusts else "")
-        if name == "commands":
-            return CommandLine(net, desk, SimpleNamespace(name="all", url=",".join(urls)), also_as_text=False)
-        library = Library(name, net, nodes)
-        self.addCleanup(library.close)
-        return library
+        user = user_of(name, net, desk, urls)
+        if name in LIBRARIES:
+            self.addCleanup(user.close)
+        return user
 
     @staticmethod
     def make_desk(program, genesis="testnet/genesis.json"):

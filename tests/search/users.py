@@ -14,7 +14,8 @@ import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
-from typing import Any, Protocol
+from types import SimpleNamespace
+from typing import Any, Protocol, cast
 
 from harness.program import TIMEOUT_SECONDS, Program, binary
 from model import own_operations, words_of
@@ -243,3 +244,10 @@ class CommandLine:
                         break
             process.terminate()
         return {"blocks": blocks}
+
+
+def user_of(name: str, net: Network, folder: Path, urls: list[str]) -> User:
+    """A new user who knows nodes only by their URLs. A name that is no library's stands for the command line."""
+    if name in LIBRARIES:
+        return Library(name, net, [cast(Node, SimpleNamespace(name=url, url=url)) for url in urls])
+    return CommandLine(net, folder, cast(Node, SimpleNamespace(name="its URLs", url=",".join(urls))), False)
