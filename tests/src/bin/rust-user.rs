@@ -5,9 +5,7 @@
     reason = "only the search runs it, and reads its output"
 )]
 
-use client::{
-    Client, Error, Explained, Follower, Options, ProofChecker, Result, Sender, api, paths,
-};
+use client::{Client, Error, Follower, Options, ProofChecker, Result, Sender, api, paths};
 use ledger::{
     codec,
     genesis::Genesis,
@@ -51,12 +49,22 @@ struct Request {
 struct Order {
     draft: String,
     reference: Option<String>,
+    #[serde(default)]
+    again: bool,
+    #[serde(default)]
+    new_address: bool,
 }
 
 fn main() {
     let mut arguments = std::env::args().skip(1);
-    let genesis = std::fs::read(arguments.next().expect("a genesis")).expect("a readable genesis");
-    let genesis = Genesis::from_json(&genesis).expect("a valid genesis");
+    // An empty argument stands for no root of trust.
+    let genesis = arguments
+        .next()
+        .filter(|file| !file.is_empty())
+        .map(|file| {
+            let text = std::fs::read(file).expect("a readable genesis");
+            Genesis::from_json(&text).expect("a valid genesis")
+        });
     let nodes: Vec<Client> = arguments.map(|url| Client::new(&url, &url)).collect();
     let mut sender = None;
     for line in std::io::stdin().lines() {
@@ -65,15 +73,11 @@ fn main() {
             "send" => request
                 .orders
                 .iter()
-                .map(|order| request.send(&mut sender, &nodes, order))
+                .map(|order| request.send(&mut sender, genesis.as_ref(), &nodes, order))
                 .collect(),
             "events" => request.follow(&nodes),
             _ => client::from_any_node(nodes.clone(), |node| {
-                request.read(
-                    &ProofChecker::new(Some(genesis.clone()), node),
-                    node,
-                    &nodes,
-                )
+                request.read(&ProofChecker::new(genesis.clone(), node), node, &nodes)
             })
             .unwrap_or_else(failure),
         };
@@ -100,7 +104,13 @@ fn number(read: serde_json::Result<i128>) -> String {
 
 impl Request {
     /// Like the other apps, it keeps its sender from one payment to the next.
-    fn send(&self, kept: &mut Option<Sender>, nodes: &[Client], order: &Order) -> Value {
+    fn send(
+        &self,
+        kept: &mut Option<Sender>,
+        genesis: Option<&Genesis>,
+        nodes: &[Client],
+        order: &Order,
+    ) -> Value {
         let draft = hex::decode(&order.draft).expect("hex");
         let draft: SignedTransaction = codec::decode(&draft, draft.len()).expect("a transaction");
         let key = node::config::read_key(&self.key).expect("a key");
@@ -111,10 +121,18 @@ impl Request {
         };
         let connect = || {
             let sender = client::from_any_node(nodes.to_vec(), Sender::new)?;
-            Ok(sender.or_through(nodes.to_vec()))
+            let sender = sender.or_through(nodes.to_vec());
+            Ok(match genesis {
+                Some(genesis) => sender.trusting(genesis.clone()),
+                None => sender,
+            })
         };
         let sent = kept.take().map_or_else(connect, Ok).and_then(|sender| {
-            let sender = kept.insert(sender);
+            let sender = &*kept.insert(sender);
+            let again = order.again.then(|| sender.again());
+            let sender = again.as_ref().unwrap_or(sender);
+            let confirming = order.new_address.then(|| sender.new_address());
+            let sender = confirming.as_ref().unwrap_or(sender);
             let operations = &draft.transaction.operations;
             match &order.reference {
                 Some(reference) => sender.send_once(&key, operations, reference, options),
@@ -185,7 +203,8 @@ impl Request {
                 with_verified(found, verified)
             }
             "tx" => {
-                json!(node.get::<Explained<api::TransactionAnswer>>(&paths::transaction(&name))?)
+                let found = client::get_transaction(checker, node, &name)?;
+                with_verified(found.answer, found.verified)
             }
             "block" => {
                 let block: api::Block = node.get(&paths::block(&name))?;
