@@ -74,10 +74,9 @@ async function events({ start, until, after, account, seconds }) {
   return { blocks };
 }
 
-/** libfaketime moves only the wall clock. */
 async function skip({ seconds }) {
-  const now = performance.now.bind(performance);
-  performance.now = () => now() + seconds * 1000;
+  const now = Date.now;
+  Date.now = () => now() + seconds * 1000;
   return {};
 }
 

@@ -58,9 +58,8 @@ def answer(request: Any) -> Any:
             with ThreadPoolExecutor() as pool:
                 return list(pool.map(lambda order: send(request["key"], order, request["seconds"]), request["orders"]))
         case "skip":
-            # libfaketime moves only the wall clock.
-            monotonic = time.monotonic
-            time.monotonic = lambda: monotonic() + request["seconds"]
+            now = time.time
+            time.time = lambda: now() + request["seconds"]
             return {}
         case "account":
             return client.account(name, **at)

@@ -11,13 +11,14 @@ from nodes import Node, command, environment
 from orders import Verdict
 from promises import Promise, expect
 from sending import KEYS, can_send, has_programs
-from users import LIBRARIES, CommandLine, Library, User
+from users import LIBRARIES, SCRIPTED, CommandLine, Library, User
 from world import EVERYBODY, World, step
 
 FOLLOW_SECONDS = 60
 FOLLOWED_BLOCKS_MAX = 60
 # The default limit on the age of a read's block.
 AGE_SECONDS_MAX = 60
+HOUR_SECONDS = 3600
 
 
 def age_of(world: World, height: int) -> float:
@@ -110,8 +111,10 @@ def read_an_hour_later(world: World) -> None:
     """To a user whose clock is an hour ahead, every node is behind. Only reads that ask for the past work."""
     world.settle()
     net, name = copy(world.net), world.random.choice((*LIBRARIES, ""))
-    net.program = replace(world.program, env=environment(world.program, 3600))
+    net.program = replace(world.program, env=environment(world.program, 0 if name in SCRIPTED else HOUR_SECONDS))
     user = Library(name, net, net.outermost()) if name else CommandLine(net, net.front, None, also_as_text=False)
+    if name in SCRIPTED:
+        user.ask("skip", seconds=HOUR_SECONDS)
     world.note(f"{user.name} reads with a clock that is an hour ahead")
     account, height = world.address("faucet"), min(node.ready_height() for node in user.nodes)
     for do, request in ("account", {}), ("history", {"account": account}), ("statement", {"period": [None, None]}):

@@ -17,7 +17,7 @@ from harness.proxy import proxy
 from harness.scene import LAST_VALID
 from liar import HONEST, Liar, Lie, Reply
 from orders import Verdict
-from users import User, order_for, user_of
+from users import SCRIPTED, User, order_for, user_of
 
 from tintype import Operation, SecretKey, Transaction, Transfer
 
@@ -93,6 +93,8 @@ class Talk(unittest.TestCase):
 
     def use_own_clock(self) -> None:
         """Call it before `begin`."""
+        if self.name in SCRIPTED:
+            return
         set_clock(self.program, int(time.time()))
         del self.program.env["FAKETIME"]
         self.program.env |= {"FAKETIME_TIMESTAMP_FILE": str(self.desk / "clock"), "FAKETIME_NO_CACHE": "1"}
@@ -100,11 +102,12 @@ class Talk(unittest.TestCase):
         (self.desk / "clock").write_text("+0")
 
     def skip(self, seconds: int) -> None:
+        if self.name in SCRIPTED:
+            self.user.ask("skip", seconds=seconds)
+            return
         self.clock += seconds
         (self.desk / "next-clock").write_text(f"+{self.clock}")
         (self.desk / "next-clock").replace(self.desk / "clock")
-        if self.name in ("python", "javascript"):
-            self.user.ask("skip", seconds=seconds)
 
     def pay_many(self, count: int, seconds: int = PATIENT_SECONDS, **options: Any) -> Any:
         draft = Transaction.sign(self.payer, self.chain.id, 0, 1, (Transfer(self.recipient.address, self.amount),))

@@ -26,6 +26,8 @@ from tintype import CreateSpace, Delete, Operation, Put, SetWriters, Transaction
 
 HERE = Path(__file__).resolve().parent
 LIBRARIES = ("python", "javascript", "rust")
+# The request `skip` moves their clocks. The others need libfaketime, under which Python cannot sleep.
+SCRIPTED = ("python", "javascript")
 # JavaScript and Rust cannot write every integer as JSON.
 MARKED_INTEGER = re.compile(r'"n:(-?\d+)"')
 
