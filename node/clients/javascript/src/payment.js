@@ -25,7 +25,7 @@ export class Payment {
   last_valid = 0;
   /** Whether a node may have got the signed bytes, even if it has refused them. */
   isSent = false;
-  /** Whether a node has accepted them, or has answered with less than a clear refusal. */
+  /** Whether a node has accepted them, has answered with less than a clear refusal, or a caller was told so. */
   isAccepted = false;
   /** The nodes that say that they have it. @type {Set<string>} */
   holders = new Set();

@@ -346,8 +346,10 @@ export class Sender {
       return true;
     });
     if (batch.length === 0) return undefined;
-    const wasAccepted = batch.map(({ isAccepted }) => isAccepted);
-    const notKept = (/** @type {Payment} */ payment, /** @type {number} */ index) => (payment.isAccepted = wasAccepted[index]);
+    const before = batch.map(({ isAccepted, caller }) => ({ isAccepted, caller }));
+    // A call may time out during the request, and another may take its transaction over.
+    const hasSameCaller = (/** @type {Payment} */ payment, /** @type {number} */ index) => payment.caller === before[index].caller;
+    const notKept = (/** @type {Payment} */ payment, /** @type {number} */ index) => (payment.isAccepted = before[index].isAccepted || !hasSameCaller(payment, index));
     for (const payment of batch) payment.isSent = payment.isAccepted = true;
     const { answers, redirected } = await post(this.#client.endpoint(node), batch).catch((error) => {
       // A node checks the token before it reads the request.
@@ -360,12 +362,13 @@ export class Sender {
       const { status, height, code } = answers[index];
       if (status === 'pending' && payment.wasRefused) payment.isRepeated = payment.wasRefused = false;
       if (height || status === 'pending') return payment.holders.add(node);
+      if (!hasSameCaller(payment, index)) return undefined;
       // Whoever redirected the request may also have passed it on.
       if (status === 'failed' && !redirected && (NOT_KEPT.test(code) || INVALID.test(code))) notKept(payment, index);
       return refused.set(payment, answers[index]);
     });
-    for (const [payment, answer] of refused) if (this.#pending.has(payment)) this.#onRefusal(payment, node, answer);
     await this.#checkClaims(node, refused);
+    for (const [payment, answer] of refused) if (this.#pending.has(payment) && payment.signed) this.#onRefusal(payment, node, answer);
     const [, open] = [...refused].find(([payment]) => this.#pending.isInFlight(payment)) ?? [];
     return open && errorOf(open, open.code);
   }
@@ -396,17 +399,20 @@ export class Sender {
   }
 
   /**
-   * Looks for proof of a node's claims that nonces are used, or that transactions have expired.
+   * Looks for proof of a node's claims that nonces are used, or that transactions have expired. If
+   * it refuses a repeat, a block may have that transaction since the first call.
    * @type {(node: string, refused: Map<Payment, any>) => Promise<void>}
    */
   async #checkClaims(node, refused) {
-    const claimed = [...refused].filter(([payment, { code }]) => this.#pending.has(payment) && OF_NONCE.test(code));
+    const claimed = [...refused].filter(([payment, { code }]) => this.#pending.has(payment) && (OF_NONCE.test(code) || payment.isRepeated));
     if (claimed.length === 0) return;
     const account = await this.#evidence.account();
     for (const [payment] of claimed) if (hasExpired(payment, account)) this.#onDead(payment);
-    // Without proof for the lowest nonces, there is hardly any for the others.
     const taken = claimed.filter(([{ signed, nonce }, { code }]) => signed && (nonce < account.nonce || code === 'stale_nonce'));
+    // Its own transaction may have used the nonce, so no refusal can end it as failed.
+    for (const [payment] of taken) payment.isAccepted = true;
     const nonces = [...new Set(taken.map(([{ nonce }]) => nonce))];
+    // Without proof for the lowest nonces, there is hardly any for the others.
     for (let isProven = true; isProven && nonces.length > 0;) {
       const users = await Promise.all(nonces.splice(0, LOOKUPS_MAX).map(async (nonce) => /** @type {const} */ ([nonce, await this.#evidence.userOf(nonce)])));
       const used = new Map(users.flatMap(([nonce, user]) => (user ? [[nonce, user.id]] : [])));
@@ -490,6 +496,8 @@ export class Sender {
 
   /** Ends the call of a payment, and leaves its note. @type {(payment: Payment, error: TintypeError, isRefusal: boolean) => void} */
   #release(payment, error, isRefusal) {
+    // What was reported as undecided must not be called failed after a mere refusal.
+    payment.isAccepted ||= !isRefusal;
     if (payment.caller) this.#notes.add(payment, isRefusal);
     payment.caller?.reject(error);
     payment.caller = undefined;

@@ -6,6 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { hash, Tag } from '../src/hash.js';
 import { Client, formatAddress, formatPublicKey, Key, parseAddress } from '../src/index.js';
 import { Notes } from '../src/notes.js';
 import { Payment } from '../src/payment.js';
@@ -50,6 +51,25 @@ test('each undecided payment is taken over by one identical call', async (t) => 
   const results = await Promise.all(Array.from({ length: 5 }, () => sender.send(pay(formatAddress(to), '5'))));
   assert.deepEqual(results.filter(({ repeated }) => repeated).map(({ id }) => id), ids);
   assert.equal(await balance(), 25n);
+});
+
+test('a refusal that arrives after its call has timed out does not end the repeat', async (t) => {
+  const { sender, to, balance } = await prepare();
+  const { setTimeout } = globalThis;
+  let timeOut, repeat;
+  t.mock.method(globalThis, 'setTimeout', (callback, ms, ...more) => {
+    if (ms === 54_321) timeOut = callback;
+    return setTimeout(callback, ms, ...more);
+  });
+  interceptFetch(t, async (url, options, next) => {
+    if (!options.body || repeat) return next(url, options);
+    timeOut();
+    repeat = sender.send(pay(to));
+    return Response.json([{ id: await hash(Tag.transactionId, JSON.parse(options.body)[0]), status: 'failed', code: 'insufficient_for_fee' }]);
+  });
+  const { details } = await sender.send(pay(to), { timeout_ms: 54_321 }).catch((error) => error);
+  const { id, repeated } = await repeat;
+  assert.deepEqual([id, repeated, await balance()], [details.id, true, 5n]);
 });
 
 test('a payment whose result the caller has looked up is not taken over', async (t) => {

@@ -27,7 +27,7 @@ before(async () => {
   const dir = await mkdtemp(join(tmpdir(), 'tintype-accounts-'));
   const file = join(dir, 'accounts.csv');
   await writeFile(file, `address,balance\n${keys[0].address},${2n * LARGE}\n`);
-  testnet = await startTestnet('--validators', '1', '--accounts-file', file).finally(() => rm(dir, { recursive: true }));
+  testnet = await startTestnet('--validators', '1', '--new-address', '--accounts-file', file).finally(() => rm(dir, { recursive: true }));
   await testnet.run('tx', 'fees', '--per-kib', '100', '--per-million-fuel', '1000', '--collector', 'dave');
   client = new Client(testnet.urls, { trust: testnet.genesis });
   [rich, erin, dave] = [...keys, await testnet.key('dave')].map(({ address }) => address);

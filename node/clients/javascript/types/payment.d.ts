@@ -22,7 +22,7 @@ export declare class Payment {
     last_valid: number;
     /** Whether a node may have got the signed bytes, even if it has refused them. */
     isSent: boolean;
-    /** Whether a node has accepted them, or has answered with less than a clear refusal. */
+    /** Whether a node has accepted them, has answered with less than a clear refusal, or a caller was told so. */
     isAccepted: boolean;
     /** The nodes that say that they have it. @type {Set<string>} */
     holders: Set<string>;
