@@ -18,7 +18,7 @@ class Slips(Books):
         cls.program("tx fees --per-kib 0.10USD --collector faucet")
 
     def total(self, text, options=""):
-        return self.pay(text, f"--label tried --dry-run {options}")["summary"]["total"]
+        return self.pay(text, f"--label tried --dry-run --again {options}")["summary"]["total"]
 
     def refusal(self, text, options=""):
         return "{message}: {help}".format(**self.pay(text, f"--label tried --dry-run {options}", 1)["error"])
@@ -60,7 +60,7 @@ class Slips(Books):
         for text, options, totals in (
             ("to,amount,memo\nbob,12,50\nbob,7,rent\nbob,1,500", "--unit USD", "20.00 USD .* 1,519.50 USD"),
             ('to,amount,memo\nbob,"12,50"\nbob,7,25', "--unit USD", "19.50 USD .* 19.75 USD"),
-            ("to,amount,memo\nbob,12,50", "", "0.12 USD .* 12.00 USD: .*--raw.* --unit USD"),
+            ("to,amount,memo\nbob,12,50", "", "0.12 USD .* 12.00 USD .*--raw.* --unit USD"),
             ("to,amount,memo\nbob,99.95,x\nbob,12,50", "--unit USD", "111.95 USD .* 112.45 USD"),
             ("to,amount,reference\nbob,1,500.00", "--unit USD", "1.00 USD .* 1,500.00 USD"),
             ("to,amount,memo\nbob,1,500", "--raw", "0.01 USD .* 15.00 USD"),
@@ -139,7 +139,7 @@ class Slips(Books):
         program("tx transfer alice program:shop 5 --raw")
         refused = program.run(f"tx pay {self.save('shop.csv', [('shop', 2)])} --label shop")[1]
         self.assertIn("`program:shop`", refused["error"]["help"])
-        self.pay("to,amount\nprogram:shop,2", "--label shop --raw")
+        self.pay("to,amount\nprogram:shop,2\nprogram:Carol,1", "--label shop --raw")
         self.assertEqual((self.balance("shop"), program("query statement shop")["closing"]), (7, 7))
         self.assertEqual(program("query account bob")["address"], self.address_of("bob"))
 

@@ -210,7 +210,7 @@ class Year(Consortium):
             office.do(f"tintype program call escrow open '{terms}' --amount {price} {self.as_buyer}")
         rows = "".join(f"{tintype.format_address(to)},{amount}\n" for to, amount in PAYOUTS.items())
         (office.host.folder / "payouts.csv").write_text(f"to,amount\n{rows}")
-        assert office.ask(f"{PAY} {self.as_buyer}")["done"] == len(PAYOUTS)
+        assert office.ask(f"{PAY} {self.as_buyer} --new-address")["done"] == len(PAYOUTS)
 
     def replace_leaked_key(self) -> None:
         """Replace the buyer's key"""

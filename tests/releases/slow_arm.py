@@ -36,7 +36,7 @@ class MixedNetwork(unittest.TestCase):
         """Pays `PAYMENTS` to bob, adds 1 to the counter, and calls the other programs."""
         options = f"--node {node} --timeout 100"
         (client.folder / f"{node}.csv").write_text("to,amount\n" + "bob,1\n" * PAYMENTS)
-        client(f"tx pay {node}.csv --from alice --label {node} --yes {options}")
+        client(f"tx pay {node}.csv --from alice --label {node} --again --yes {options}")
         client(f"program call counter add {options}")
         client(f"program call divider sign {options}")
         failure = client(f"program call burner burn {options}", 3)

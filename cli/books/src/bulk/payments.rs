@@ -50,6 +50,8 @@ pub struct PaymentRules<'a> {
     pub known: &'a KnownAccounts,
     /// Finds the account of a program by its name.
     pub find_program: &'a dyn Fn(&str) -> Option<Address>,
+    /// Whether a name that is no account may be meant as a program.
+    pub suggests_program: &'a dyn Fn(&str) -> bool,
     pub payer: Address,
     /// That of the chain.
     pub unit: Option<&'a Unit>,
@@ -248,12 +250,12 @@ impl PaymentRules<'_> {
         self.known.address(row, "to").or_else(|unknown| {
             let text = row.filled("to")?;
             let Some(name) = text.strip_prefix("program:") else {
-                return Err(match (self.find_program)(text) {
-                    Some(_) => {
+                if (self.suggests_program)(text) {
+                    return Err(
                         unknown.help(format!("to pay the program {text}, write `program:{text}`"))
-                    }
-                    None => unknown,
-                });
+                    );
+                }
+                return Err(unknown);
             };
             if let Some(address) = programs.get(name) {
                 return Ok((*address, false));

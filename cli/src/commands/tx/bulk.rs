@@ -95,7 +95,8 @@ pub(super) fn pay(
         }
         let rules = PaymentRules {
             known: &names.known_accounts(Some(&signer.key))?,
-            find_program: &|name| names.program(name).ok()?,
+            find_program: &|name| names.deployed_program(name).ok()?,
+            suggests_program: &|name| matches!(names.program(name), Ok(Some(_))),
             payer: payer.account(),
             unit: named.as_ref().or(unit.as_ref()),
             scale,
