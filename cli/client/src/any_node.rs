@@ -1,6 +1,6 @@
 //! Asks one node after the other, until one has the data.
 
-use crate::{Client, Error, ErrorKind, http::CURRENT_AGE_MAX, proof_checker::is_old_state};
+use crate::{Client, Error, ErrorKind, http::CURRENT_AGE_MAX};
 use ledger::units::Height;
 use serde_json::{Map, Value};
 use std::time::Duration;
@@ -109,6 +109,11 @@ fn newer_than_absence(node: &Client, nodes: &[Client], error: &impl ReadFailure)
             .collect();
     }
     Vec::new()
+}
+
+/// Whether these are the details of `behind` for a verified state that is too old.
+pub(crate) fn is_old_state(details: &Map<String, Value>) -> bool {
+    details.contains_key("age_seconds") && details.contains_key("node_height")
 }
 
 /// Only the absence of an entry from a state has this field.

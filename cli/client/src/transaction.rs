@@ -27,14 +27,14 @@ pub struct FoundTransaction {
 ///
 /// # Errors
 /// [`ErrorKind::NotVerified`](crate::ErrorKind::NotVerified) if the answer contradicts its proof, or
-/// has none, like that of a node of release 0.1.7.
+/// has none, like that of a node of release 0.1.7. `behind` in place of `not_found` if the node is not current.
 pub fn get_transaction(
     checker: &ProofChecker<'_>,
     client: &Client,
     digits: &str,
 ) -> Result<FoundTransaction> {
     let path = paths::transaction(&digits);
-    let found = with_proof(checker, &path, |path| client.get(path))?;
+    let found = checker.find(|| with_proof(checker, &path, |path| client.get(path)))?;
     let AnswerWithProof { proof, mut answer } = found;
     let Some(id) = answer.id.filter(|id| id.to_string().starts_with(digits)) else {
         return Err(checker.invalid_answer("it is for another transaction than requested"));

@@ -7,7 +7,8 @@
 
 use super::ProofChecker;
 use crate::{
-    CATCH_UP_TIMEOUT, Client, DEFAULT_MAX_AGE, Error, ErrorKind, Result, SeenBlock,
+    CATCH_UP_TIMEOUT, Client, DEFAULT_MAX_AGE, Error, ErrorKind, ReadFailure, Result, SeenBlock,
+    any_node::is_old_state,
     clock::{age_of, age_text},
     paths,
 };
@@ -54,6 +55,24 @@ impl ProofChecker<'_> {
         let path = format!("{}?proof=true", paths::PARAMETERS);
         let (answer, _) = self.get_verified::<ChainParameters>(&path, &())?;
         Ok(Some(answer.state_proof.height))
+    }
+
+    /// Runs the lookup of a transaction or a block. No proof shows that there is none, so only a
+    /// current node may say it.
+    ///
+    /// # Errors
+    /// Those of `lookup`, and of [`Self::current_height`] if it finds nothing.
+    pub fn find<T, E: ReadFailure>(
+        &self,
+        lookup: impl Fn() -> std::result::Result<T, E>,
+    ) -> std::result::Result<T, E> {
+        let found = lookup();
+        let is_missing = |error: &E| matches!(error.code(), "not_found" | "future_height");
+        if found.as_ref().is_err_and(is_missing) && self.current_height()?.is_some() {
+            // The node may have caught up meanwhile.
+            return lookup();
+        }
+        found
     }
 
     /// The age of the last state that was read without a height, if the default limit would have
@@ -162,9 +181,4 @@ fn check_block(client: &Client, block: &SeenBlock, seen: Option<SeenBlock>) -> R
     Err(Error::new(ErrorKind::Unreachable, "behind", message)
         .help("try again later, or ask another node")
         .with_details(&details))
-}
-
-/// Whether these are the details of an error from [`check_block`].
-pub(crate) fn is_old_state(details: &serde_json::Map<String, serde_json::Value>) -> bool {
-    details.contains_key("age_seconds") && details.contains_key("node_height")
 }

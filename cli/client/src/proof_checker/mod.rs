@@ -9,7 +9,7 @@
 mod currency;
 mod headers;
 
-pub(crate) use currency::{WantedState, is_old_state};
+pub(crate) use currency::WantedState;
 
 use crate::{
     Client, Error, ErrorKind, Lookup, Result, SeenBlock,

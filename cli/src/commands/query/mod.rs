@@ -98,17 +98,6 @@ impl Query<'_> {
         others.map(|other| self.reading.client(other))
     }
 
-    /// No proof shows that there is no such transaction or block, so only a current node may say it.
-    fn find(&self, show: impl Fn(&Self) -> Result) -> Result {
-        match show(self) {
-            Err(failure) if matches!(&*failure.code, "not_found" | "future_height") => {}
-            shown => return shown,
-        }
-        self.checker.current_height()?;
-        // The node may have caught up meanwhile.
-        show(self)
-    }
-
     fn verdict(&self, verified: bool) -> String {
         verification_text(self.checker, verified)
     }
@@ -332,11 +321,11 @@ fn show(context: &Context, args: &QueryArgs) -> Result {
         QueryCommand::Fees => read(&fees::show_fees),
         QueryCommand::Tx { id } => {
             let id = typed::hash_digits(id);
-            read(&|query| query.find(|query| transaction::show_transaction(query, &id)))
+            read(&|query| transaction::show_transaction(query, &id))
         }
         QueryCommand::Block { block } => {
             let name = typed::block_name(block)?;
-            read(&|query| query.find(|query| block::show_block(query, &name)))
+            read(&|query| query.checker.find(|| block::show_block(query, &name)))
         }
         QueryCommand::Pending => pending::run(context),
         QueryCommand::Validators => read(&show_validators),
