@@ -177,7 +177,8 @@ class RunningChain(Scene):
             self.assert_has(self.program(f"query validators --dir {folder}"), verified=True)
             self.assertEqual(self.program.read(f"{folder}/genesis.json"), self.program.read("testnet/genesis.json"))
         (self.program.folder / "with-id/genesis.json").unlink()
-        self.program.write("with-id/remotes.json", {"remotes": [{"name": "api", "url": self.url, "chain_id": UNKNOWN_ID}]})
+        of_another_chain = {"name": "api", "url": self.url, "chain_id": UNKNOWN_ID}
+        self.program.write("with-id/remotes.json", {"remotes": [of_another_chain]})
         self.assert_fails("query validators --dir with-id --node api", 4, "verification_failed")
 
 
