@@ -39,6 +39,7 @@ RENAMED = {
     "memory.html#watching-it": "guide/resources.html#watching-the-budget",
     "mirror.html#verifying": "guide/books.html#verifying-the-mirror",
     "mirror.html#what-it-copies": "guide/books.html#what-the-mirror-copies",
+    "transactions.html#when-the-answer-is-unclear": "reference/transactions.html#what-a-sender-may-conclude",
     "upgrading.html#builds-with-a-faulty-signature-library": "reference/releases.html#earlier-releases",
     "upgrading.html#clients-of-earlier-releases": "reference/releases.html#earlier-releases",
     "upgrading.html#data-of-earlier-releases": "reference/releases.html#earlier-releases",
