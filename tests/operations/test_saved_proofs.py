@@ -131,7 +131,7 @@ class Pruned(Auditor):
                 report = self.verified(answer)
                 self.assertIn("retired", report["assumption"])
                 self.assertIn(report["assumption"], text_of(self.program, f"verify answer answer.json {GENESIS}"))
-                self.assertEqual(report["not_proven"], [])
+                self.assertEqual(report["not_proven"], [] if answer["verified"] else ["verified"])
                 self.assertEqual("absent" in report["proven"], kind.startswith("no "))
                 # A trusted block does not prove the time of an earlier one.
                 if kind == "reference":
