@@ -5,11 +5,26 @@ tests/operations/test_saved_proofs.py changes every field of every kind, which t
 
 import json
 
-from harness.program import fetch
-from harness.scene import Scene
+from harness.scene import PAY, PAYEE, Scene
+
+from tintype import CreateSpace, Delete, Put, Transfer, call, deploy
 
 # The smallest integer that a floating-point number cannot store.
 LARGE = 2**53 + 1
+
+
+def payer() -> bytes:
+    """A module whose method `pay` pays 3 to `PAYEE`."""
+    sections = {
+        1: bytes.fromhex("02 60027f7e00 600000"),
+        2: b"\x01\x07tintype\x03pay\x00\x00",
+        3: b"\x01\x01",
+        5: b"\x01\x00\x02",
+        7: b"\x02\x06memory\x02\x00\x03pay\x00\x01",
+        10: bytes.fromhex("01 08 00 4100 4203 1000 0b"),
+        11: b"\x01\x00\x41\x00\x0b\x20" + bytes.fromhex(PAYEE),
+    }
+    return b"\0asm\1\0\0\0" + b"".join(bytes([kind, len(body)]) + body for kind, body in sections.items())
 
 
 class Edited(Scene):
@@ -41,12 +56,6 @@ class Edited(Scene):
         for saved in (*self.saved.values(), *found, *absent):
             self.assertEqual(self.verify(saved)["not_proven"], [], saved)
 
-    def test_false_movements_are_named(self) -> None:
-        answer = fetch(f"{self.program.url('testnet/node0')}/v1/transactions/{self.saved['tx']['id']}?proof=true")
-        self.assertIn("movements", self.verify(answer)["not_proven"])
-        answer["movements"][0]["amount"] *= 1000
-        self.assertIn("`movements`", self.verify(answer, 4)["error"]["message"])
-
     def test_a_rounded_number_is_named(self):
         fields = {"tx": "operations.amount", "block": "transactions_detail.operations.amount"}
         for kind, field in (fields | {"reference": "paid", "account": "balance"}).items():
@@ -69,3 +78,33 @@ class Edited(Scene):
         self.assertIn("`nonce`", error["message"])
         self.assertEqual(error["help"], "do not rely on this file")
         self.assertIn("`nonce`", self.verify(self.saved["account"] | {"nonce": 0.5}, 1)["error"]["message"])
+
+
+class Movements(Scene):
+    def test_true_movements_of_each_kind_pass_and_false_ones_are_named(self) -> None:
+        net = self.network({"a": 1})
+        self.program("tx fees --per-kib 10 --per-million-fuel 100 --collector of-dave --key a/key --dir a")
+        net.commit("a", net.sign("alice", deploy("payer", payer())))
+        contents = [
+            (PAY, CreateSpace("notes"), Put("notes", b"key", b"value")),
+            (Delete("notes", b"key"),),
+            (call("payer", "pay", amount=5),),
+            (call("payer", "pay"),),
+            (Transfer(PAYEE, LARGE),),
+        ]
+        sent = [net.sign("alice", *one) for one in contents]
+        net.commit("a", *sent)
+        answers = [net.get("a", f"transactions/{one.id}?proof=true") for one in sent]
+        self.assertEqual([one["status"] for one in answers], ["committed"] * 3 + ["failed"] * 2)
+        blocks = [net.get("a", f"blocks/{height}?details=true") for height in {one["height"] for one in answers}]
+        for answer in answers + blocks:
+            self.program.write("answer.json", answer)
+            self.assertIn("movements", self.program("verify answer answer.json --dir a")["not_proven"])
+        bob = net.keys["bob"].address
+        changes = {"transfer": {"amount": 5000}, "fee": {"from": bob}, "refund": {"from": bob}}
+        changes |= {"deposit": {"to": bob}, "payout": {"to": bob}}
+        for kind, change in changes.items():
+            answer = next(one for one in answers if kind in (moved["kind"] for moved in one["movements"]))
+            movements = [one | change if one["kind"] == kind else one for one in answer["movements"]]
+            self.program.write("answer.json", answer | {"movements": movements})
+            self.assertIn("`movements`", self.program("verify answer answer.json --dir a", 4)["error"]["message"])

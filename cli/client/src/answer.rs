@@ -4,7 +4,6 @@ use api_types::{ListedAccount, SpaceRecord, StateProof};
 use ledger::{
     block::{transaction_ids_hash, transactions_root},
     genesis::Parameters,
-    hash::TxId,
     picture::Pictures,
     state::{
         Code, Outcome,
@@ -175,47 +174,6 @@ pub fn matches_header(block: &api_types::Block, name: &str) -> bool {
         && outcomes.as_ref().is_none_or(outcomes_match)
 }
 
-/// Whether the answer matches the transaction's place and outcome in `block`, which must be verified. No proof covers the elapsed time and
-/// the message.
-pub fn is_in_block(answer: &api_types::TransactionAnswer, block: &api_types::Block) -> bool {
-    let api_types::TransactionAnswer {
-        id,
-        status,
-        code,
-        message: _,
-        help: _,
-        replaced_by: _,
-        height,
-        block_hash,
-        state_root,
-        index,
-        elapsed_ms: _,
-        content,
-    } = answer;
-    let position = index.and_then(|index| usize::try_from(index).ok());
-    let listed = position.and_then(|position| block.transactions.get(position));
-    let outcome_matches = outcome_of(block, listed).is_none_or(|outcome| {
-        let expected = match outcome {
-            Code::Applied => (api_types::TransactionStatusKind::Committed, None),
-            failed => (
-                api_types::TransactionStatusKind::Failed,
-                Some(code_text(failed)),
-            ),
-        };
-        (*status, code.clone()) == expected
-    });
-    id.is_some()
-        && id.as_ref() == listed
-        && *height == Some(block.height)
-        && *block_hash == Some(block.hash)
-        && *state_root == Some(block.state_root)
-        && outcome_matches
-        && content
-            .as_ref()
-            .zip(id.as_ref())
-            .is_none_or(|(content, id)| content.belongs_to(id))
-}
-
 /// Whether a transaction has its place, its outcome and its content in `block`, which must be verified.
 pub fn is_detail_of(detail: &api_types::TransactionDetail, block: &api_types::Block) -> bool {
     let api_types::TransactionDetail {
@@ -241,12 +199,6 @@ pub(crate) fn has_own_details(block: &api_types::Block) -> bool {
         details.len() == block.transactions.len()
             && numbered.all(|(index, detail)| detail.index == index && is_detail_of(detail, block))
     })
-}
-
-/// The outcome of a transaction according to the block that contains it. `None` if the block does not list outcomes.
-pub fn outcome_of(block: &api_types::Block, id: Option<&TxId>) -> Option<Code> {
-    let at = block.transactions.iter().position(|t| Some(t) == id)?;
-    block.outcomes.as_ref()?.get(at).copied()
 }
 
 /// The code as the API spells it.

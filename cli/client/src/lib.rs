@@ -38,9 +38,7 @@ mod statement;
 mod transaction;
 mod trust_path;
 
-pub use answer::{
-    Answer, code_text, is_detail_of, is_in_block, matches_header, message_for, outcome_of,
-};
+pub use answer::{Answer, code_text, is_detail_of, matches_header, message_for};
 pub use any_node::{ReadFailure, from_any_node, from_nodes_in_order};
 pub use api_types as api;
 pub use clock::age_text;
