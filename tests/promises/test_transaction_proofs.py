@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from harness.fixtures import set_clock
-from harness.program import fetch
+from harness.program import eventually, fetch
 from harness.proxy import proxy
 from harness.scene import ACCOUNTS, Network, Scene
 from test_values import echo
@@ -104,3 +104,20 @@ class Paths(Scene):
             self.program.write("saved.json", answer)
             self.assert_has(slow("verify answer saved.json --dir a"), verified=True)
         self.assertIn("clock", slow("query account of-alice --dir a", 4)["error"]["message"])
+
+
+class Undecided(Scene):
+    def test_a_payment_whose_result_was_shown_is_not_taken_over(self) -> None:
+        net = self.network({"a": 1, "b": 1})
+        line = "tx transfer of-a of-bob 7 --key a/key --dir a"
+        with net.paused("b"):
+            code, first = self.program.run(f"{line} --timeout 1")
+            self.assertNotIn(code, (0, 3), first)
+        eventually("it is committed", lambda: net.get("a", f"transactions/{first['id']}?wait=5")["height"])
+        with open("/dev/full", "w") as full:
+            self.assertEqual(self.program.execute(f"query tx {first['id']} --dir a", stdout=full).returncode, 1)
+        self.copy("a/sending", "unseen")
+        self.assert_has(self.program(line), id=first["id"], repeated=True)
+        self.copy("unseen", "a/sending")
+        self.query(f"tx {first['id']}", "a")
+        self.assertNotEqual(self.program(line)["id"], first["id"])

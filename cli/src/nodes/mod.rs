@@ -28,7 +28,6 @@ pub mod reading;
 pub mod remedies;
 pub mod roots;
 pub mod saved_proof;
-pub(crate) mod saved_transaction;
 pub mod sender;
 pub(crate) mod snapshot_wait;
 pub mod status;

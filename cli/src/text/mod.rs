@@ -3,4 +3,5 @@
 pub mod differences;
 pub(crate) mod history;
 pub mod operation;
+pub(crate) mod proven;
 pub mod transaction;

@@ -3,9 +3,9 @@
 use super::Query;
 use crate::{
     failure::Result,
-    nodes::{context::Context, proofs::verification_text, saved_transaction::BlockContent},
+    nodes::{context::Context, proofs::verification_text},
     output::table::{fields, grouped, table},
-    text::history::summary,
+    text::{history::summary, proven::BlockContent},
 };
 use client::{
     Client,

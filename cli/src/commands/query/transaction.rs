@@ -3,11 +3,11 @@
 use super::{Query, block::LACKS_CONTENT};
 use crate::{
     failure::{Exit, Failure, Result},
-    nodes::sender::notes_dir,
-    nodes::{proofs::verification_text, saved_transaction::ProvenTransaction},
+    nodes::{proofs::verification_text, sender::notes_dir},
     output::table::fields,
     text::{
         operation::describe,
+        proven::ProvenTransaction,
         transaction::{movement_pairs, pairs, receipt_pairs, with_facts},
     },
 };
@@ -20,16 +20,25 @@ use ledger::transaction::SignedTransaction;
 use serde_json::{Value, json};
 
 pub(super) fn show_transaction(query: &Query<'_>, id: &str) -> Result {
-    let (context, checker, client) = (query.context, query.checker, query.client);
-    let found = get_transaction(checker, client, id)?;
-    if let (true, Some(id), Some(dir)) = (found.verified, found.answer.id, notes_dir(context)) {
-        client::forget_note(&dir, &id);
-    }
+    let context = query.context;
+    let found = get_transaction(query.checker, query.client, id)?;
+    let proven_id = found.answer.id.filter(|_| found.verified);
     if query.args.proof {
         let document = query.with_trust_path(saved_proof(&found)?)?;
         context.out.document(&document);
-        return Ok(());
+    } else {
+        show_found(query, found)?;
     }
+    // Until the user has the result, a repeat of the payment must still find its note.
+    context.out.check_written()?;
+    if let (Some(id), Some(dir)) = (proven_id, notes_dir(context)) {
+        client::forget_note(&dir, &id);
+    }
+    Ok(())
+}
+
+fn show_found(query: &Query<'_>, found: FoundTransaction) -> Result {
+    let (context, checker, client) = (query.context, query.checker, query.client);
     let mut found = CheckedTransaction::new(found);
     found.name_used_reference();
     for message in found

@@ -3,12 +3,11 @@
 use super::{
     CheckedAnswer, SavedAnswer,
     document::{as_parsed, read},
-    node_words::contradiction,
-    transaction::{PROTOCOL_OF_FIRST_PROOFS, knows_all_operations},
+    node_words::{PROTOCOL_OF_FIRST_PROOFS, contradiction, knows_all_operations},
 };
 use crate::{
     failure::Result,
-    nodes::saved_transaction::{BlockContent, ProvenTransaction},
+    text::proven::{BlockContent, ProvenTransaction},
 };
 use client::api::{Block, TransactionContent};
 use serde_json::{Value, json};

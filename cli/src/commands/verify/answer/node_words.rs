@@ -4,8 +4,7 @@
 //! `movements`. They are never reported as proven, but a file must not pass if they contradict what
 //! is proven. docs/internals/formats.md lists the rules.
 
-use super::transaction::PROTOCOL_OF_FIRST_PROOFS;
-use crate::nodes::saved_transaction::ProvenTransaction;
+use crate::text::proven::ProvenTransaction;
 use client::api::Movement;
 use ledger::{
     movement::{MovementKind, transfers},
@@ -15,6 +14,17 @@ use ledger::{
 };
 use serde::Deserialize;
 use serde_json::Value;
+
+/// Every release that saves proofs of transactions knows all operations up to this protocol.
+pub const PROTOCOL_OF_FIRST_PROOFS: u32 = 11;
+
+/// Whether both this release and the one that wrote `saved` know all operations of the transaction.
+pub fn knows_all_operations(saved: &Value, proven: &ProvenTransaction<'_>) -> bool {
+    let may_be_from_older_release = proven.header.protocol_version > PROTOCOL_OF_FIRST_PROOFS;
+    let mut actions = saved["actions"].as_array().into_iter().flatten();
+    proven.knows_all_operations()
+        && !(may_be_from_older_release && actions.any(|action| action["kind"] == "unrecognized"))
+}
 
 /// The first field of `saved` that cannot be true. Without `knows_all_operations`, any operation may
 /// be a payment.

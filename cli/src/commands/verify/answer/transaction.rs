@@ -5,9 +5,9 @@ use super::{
     advice::incomplete,
     block::signed_fields,
     document::{as_parsed, read, unreadable},
-    node_words::contradiction,
+    node_words::{contradiction, knows_all_operations},
 };
-use crate::{failure::Result, nodes::saved_transaction::ProvenTransaction};
+use crate::{failure::Result, text::proven::ProvenTransaction};
 use client::{
     api::{Block, InclusionProof, Receipt, TransactionContent},
     code_text, proven_receipt,
@@ -19,9 +19,6 @@ use ledger::{
     transaction::SignedTransaction,
 };
 use serde_json::{Value, json};
-
-/// Every release that saves proofs of transactions knows all operations up to this protocol.
-pub(super) const PROTOCOL_OF_FIRST_PROOFS: u32 = 11;
 
 /// Where a transaction is, according to a verified header.
 struct Placement {
@@ -153,14 +150,6 @@ impl SavedAnswer<'_> {
             evidence,
         })
     }
-}
-
-/// Whether both this release and the one that wrote `saved` know all operations of the transaction.
-pub(super) fn knows_all_operations(saved: &Value, proven: &ProvenTransaction<'_>) -> bool {
-    let may_be_from_older_release = proven.header.protocol_version > PROTOCOL_OF_FIRST_PROOFS;
-    let mut actions = saved["actions"].as_array().into_iter().flatten();
-    proven.knows_all_operations()
-        && !(may_be_from_older_release && actions.any(|action| action["kind"] == "unrecognized"))
 }
 
 /// The receipt of the transaction at `index`, from a page of receipts in the same block.

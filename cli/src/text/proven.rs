@@ -1,7 +1,7 @@
 //! What a saved proof says about transactions. `query` writes these fields, and `verify answer`
 //! derives them again from the proof in the file.
 
-use crate::text::transaction::with_facts;
+use super::transaction::with_facts;
 use client::api::{
     Block, Extended, Receipt, TransactionContent, TransactionFacts, TransactionStatusKind,
 };
