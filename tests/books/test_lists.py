@@ -64,7 +64,8 @@ class FourValidators(Books):
         self.assert_has(self.program(line), done=0, already_done=131)
         for others in (rows[::-1], rows[1:], [*rows[:-1], (HOLDERS[0][0], 1)]):
             self.assert_fails(f"tx pay {self.save('other.csv', others)} --label summary --from bob", 3, "label_used")
-        self.assert_has(self.program("tx pay other.csv --label summary --from carol --dry-run --new-address"), not_sent=131)
+        of_carol = self.program("tx pay other.csv --label summary --from carol --dry-run --new-address")
+        self.assert_has(of_carol, not_sent=131)
 
     def test_a_failed_row_holds_up_no_other_and_is_paid_later(self):
         self.program("keys add erin")

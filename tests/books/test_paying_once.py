@@ -64,7 +64,8 @@ class References(Payer):
     def test_a_begun_list_keeps_its_mode(self) -> None:
         text = "to,amount,reference\nbob,1,M1\nbob,2000000,M2"
         self.assert_has(self.pay(text, f"--label memos --from dave --force {MEMO}", 3), done=1)
-        self.assertIn("without --reference-column", self.refusal(text, f"--label memos --from dave {NAMED}", "label_used"))
+        advice = self.refusal(text, f"--label memos --from dave {NAMED}", "label_used")
+        self.assertIn("without --reference-column", advice)
         self.program("testnet fund dave 2000000")
         self.assert_has(self.pay(text, "--label memos --from dave"), done=1, already_done=1)
         self.program("query reference dave M2", 3)
@@ -165,7 +166,7 @@ class Labels(Payer):
         stranger = self.program("keys add stranger --dir elsewhere")["address_text"]
         text = f"to,amount\n{known},1\n{unused},2\n{stranger},3\n{new},4"
         for options in ("", "--yes", "--force", "--dry-run"):
-            advice = self.refusal(text, f"--label hex {options}", "new_address", 2)
+            advice = self.refusal(text, f"--label hex --timeout 3600 {options}", "new_address", 2)
             self.assertRegex(advice, r"line 5: .*\(1 such .*--new-address")
         self.assertEqual(self.balance(known), 1)
         self.assert_has(self.pay(text, "--label hex --new-address"), done=4)

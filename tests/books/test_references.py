@@ -111,11 +111,13 @@ class Lifetime(Books):
 class Manual(Books):
     def test_the_recipes_pay_once(self):
         program = self.program
-        for page, heading, paid in (("transactions.md", "## Paying once", 1250), ("apps.md", "## Pay once", 1255)):
+        for page, heading, paid in (("apps.md", "## Pay once", 5), ("transactions.md", "## Paying once", 1250)):
+            program.env["TINTYPE_DIR"] = str(program.folder / page.removesuffix(".md"))
+            self.addCleanup(program.run, f"testnet down --dir {program.env['TINTYPE_DIR']}")
+            if page == "apps.md":
+                program.start_testnet("--validators 1")
             script = re.search(f"(?s){heading}\n.*?```sh\n(.*?)```", (ROOT / "docs/guide" / page).read_text())[1]
-            script = script.replace("--detach", f"--detach --base-port {program.reserve_ports()}").replace(
-                "INV-7", page
-            )
+            script = script.replace("--detach", f"--detach --base-port {program.reserve_ports()}")
             script = f'tintype() {{ "{program.binary}" "$@"; }}\n{script * 2}'
             subprocess.run(
                 ["bash", "-ec", script], cwd=program.folder, env=program.env, check=True, capture_output=True

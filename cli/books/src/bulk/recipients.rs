@@ -8,7 +8,7 @@ use super::{
     targets::{Targets, place_of},
 };
 use crate::rows::invalid;
-use client::{Client, Error, Result};
+use client::{Client, Error, ErrorKind, Result};
 use ledger::{
     hash::Address,
     keys::PublicKey,
@@ -41,7 +41,7 @@ impl Bulk<'_> {
         let message = format!(
             "{first}: `to` is in hex, which has no checksum, and neither the chain nor your keys know it ({count} such rows in all)"
         );
-        Err(Error::failed(NEW_ADDRESS_CODE, message)
+        Err(Error::new(ErrorKind::Refused, NEW_ADDRESS_CODE, message)
             .help("ask the recipients for their addresses that begin with tt1, or check each digit and give --new-address"))
     }
 
