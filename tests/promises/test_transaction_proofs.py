@@ -121,3 +121,6 @@ class Undecided(Scene):
         self.copy("unseen", "a/sending")
         self.query(f"tx {first['id']}", "a")
         self.assertNotEqual(self.program(line)["id"], first["id"])
+        with open("/dev/full", "w") as full:
+            self.assertEqual(self.program.execute(line, stdout=full).returncode, 1)
+        self.assert_has(self.program(line), repeated=True)

@@ -133,11 +133,12 @@ impl<'a> Submission<'a> {
             signed::print(context, &sender.sign(key, &operations, options)?);
             return Ok(());
         }
-        self.show(
-            sender.send_explained(key, &operations, options),
-            &operations,
-            &findings,
-        )
+        let sent = sender.send_explained(key, &operations, options);
+        let shown = self.show(sent, &operations, &findings);
+        if context.out.check_written().is_err() {
+            sender.keep_last_note();
+        }
+        shown
     }
 
     fn show_dry_run(

@@ -7,7 +7,7 @@
 
 use super::{
     Options,
-    evidence::{Evidence, Fate},
+    evidence::{Evidence, Fate, WAIT_SLACK},
     nodes::SenderNodes,
     outcome::{
         Verdict, claims_death, code_of, is_about_nonce, is_verdict_on, may_be_outdated, may_pass,
@@ -40,8 +40,6 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long the node holds one waiting request, in seconds. In two such steps, gossip brings an
 /// earlier transaction that another node still has.
 const WAIT_STEP_S: u64 = 3;
-/// How much longer than that its answer may take.
-pub(super) const WAIT_SLACK: Duration = Duration::from_secs(5);
 
 pub(super) struct Delivery<'a> {
     nodes: &'a SenderNodes<'a>,

@@ -22,6 +22,9 @@ use ledger::{
 };
 use std::time::Duration;
 
+/// How much longer than its wait a node's answer may take.
+pub(super) const WAIT_SLACK: Duration = Duration::from_secs(5);
+
 /// What is proven about a transaction.
 pub(super) enum Fate {
     InBlock(Verdict),
@@ -56,7 +59,7 @@ impl<'a> Evidence<'a> {
     pub fn in_block(&self, node: &Client, mut claim: AnswerWithProof) -> Result<Verdict> {
         if claim.proof.is_none() {
             // The answer to a `POST` has no proof, and says less about a failure than a lookup.
-            claim = self.look_up(node, 0, super::delivery::WAIT_SLACK)?;
+            claim = self.look_up(node, 0, WAIT_SLACK)?;
         }
         let AnswerWithProof { proof, mut answer } = claim;
         let checker = self.nodes.checker(node)?;
@@ -100,7 +103,7 @@ impl<'a> Evidence<'a> {
 
     /// What this node can prove. `None` if it is nothing, whatever the reason.
     pub fn fate(&self, node: &Client) -> Option<Fate> {
-        if let Ok(claim) = self.look_up(node, 0, super::delivery::WAIT_SLACK)
+        if let Ok(claim) = self.look_up(node, 0, WAIT_SLACK)
             && claim.answer.height.is_some()
             && let Ok(verdict) = self.in_block(node, claim)
         {

@@ -184,6 +184,11 @@ impl Sender {
         self
     }
 
+    /// Keeps the note of the last call, because its result has not reached the user.
+    pub fn keep_last_note(&self) {
+        drop(self.settled.take());
+    }
+
     /// Uses this folder to agree on nonces with other processes that send from the same accounts.
     #[must_use]
     pub fn in_turns(mut self, dir: PathBuf) -> Self {
