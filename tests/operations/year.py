@@ -61,7 +61,9 @@ class Year(Consortium):
             hand_over(member, f"{member.name}.json", paris, f"{member.name}.json")
         treasury = printed("address", paris.do(make.command("tintype keys add")))
         clients = (self.office.ask(f"tintype keys add {client} --dir clients") for client in CLIENTS)
-        options = [f"--account {client['name']}={tintype.format_address(client['address'])}=1000000000" for client in clients]
+        options = [
+            f"--account {client['name']}={tintype.format_address(client['address'])}=1000000000" for client in clients
+        ]
         options += [f"--snapshot-interval {SNAPSHOT_INTERVAL}"]
         options += [] if self.old_program or self.is_private else [f"--protocol {OLD_PROTOCOL}"]
         line = make.command("tintype genesis", {"ADDRESS": treasury})

@@ -6,6 +6,7 @@ import re
 from harness.program import BURNER, fetch
 from harness.proxy import proxy
 from harness.scene import Scene
+
 from tintype import SecretKey
 
 OFFLINE = "--sign-only --nonce 0 --last-valid 9999"
@@ -209,3 +210,17 @@ class Governance(Refusals):
         height = program("tx upgrade 11 --dir old")["height"]
         headers = [fetch(f"{node}/v1/light/{one}")["header"] for one in (height - 1, height)]
         self.assertEqual([header["protocol_version"] for header in headers], [10, 11])
+
+    def test_a_node_cannot_make_a_change_look_complete_by_claiming_an_approval(self):
+        program = self.program
+        program.start_testnet("--validators 2 --dir pair")
+        self.addCleanup(program, "testnet down --dir pair")
+        error, posted = {"code": "already_approved", "message": "it has approved", "help": ""}, []
+
+        def refuse_the_first(path, body):
+            posted.extend([body] if body and path.startswith("/v1/transactions") else [])
+            return (400, json.dumps({"error": error}).encode()) if body and body == posted[0] else None
+
+        with proxy(program.url("pair/node0"), refuse_the_first) as url:
+            answer = program(f"tx parameter operations_max 32 --dir pair --node {url}", 3)
+        self.assertEqual((answer["error"]["code"], answer["approval"]["quorum"]), ("already_approved", False))
