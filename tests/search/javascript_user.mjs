@@ -6,8 +6,10 @@ import { basename, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { Client, Key, TintypeError } from '../../node/clients/javascript/src/index.js';
 
-const [genesis, ...nodes] = process.argv.slice(2);
-const client = new Client(nodes, genesis ? { trust: await readFile(genesis, 'utf8') } : {});
+// The first argument is a genesis file, `unverified`, or empty.
+const [root, ...nodes] = process.argv.slice(2);
+const unverified = root === 'unverified';
+const client = new Client(nodes, root && !unverified ? { trust: await readFile(root, 'utf8') } : { unverified });
 const senders = new Map();
 
 // JSON.parse rounds long integers, and JSON.stringify refuses bigints. Both go through marked texts.

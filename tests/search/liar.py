@@ -1,7 +1,7 @@
 """A mock in front of a real node, which lies about the payments that are sent through it.
 
-A payment is any transaction except a transfer of nothing, with which a sender only uses up a nonce.
-The mock passes all other requests on. `lies.py` has the things that it can say.
+By default, a payment is any transaction except a transfer of nothing, with which a sender only uses up
+a nonce. The mock passes all other requests on. `lies.py` has the things that it can say.
 """
 
 import json
@@ -81,6 +81,7 @@ class Liar:
 
     def __init__(self, node: str, lie: Lie = HONEST) -> None:
         self.node, self.lie = node, lie
+        self.is_payment: Callable[[Transaction], bool] = lambda tx: tx.operations != (Transfer(tx.sender, 0),)
         self.payments: dict[str, Transaction] = {}
         self.withheld: dict[str, Transaction] = {}
         # The ids of committed transactions, whose true proofs a lie can misuse.
@@ -129,7 +130,7 @@ class Liar:
                 payments = reversed(list(self.payments.values()))
                 if payment := next((tx for tx in payments if (tx.sender, str(tx.nonce)) == (account, nonce)), None):
                     return reply(lie.by_nonce(self, payment, self.get(path)))
-            case ["accounts", account] if self.withheld and (found := self.get(path)):
+            case ["accounts", account] if self.withheld and not lie.passes_on and (found := self.get(path)):
                 # A node counts the transactions that wait in its mempool.
                 waiting = [tx.nonce + 1 for tx in list(self.withheld.values()) if tx.sender == account]
                 return reply(found | {"next_nonce": max([found["next_nonce"], *waiting])})
@@ -139,7 +140,7 @@ class Liar:
 
     def _submit(self, lie: Lie, body: bytes) -> Reply:
         transactions, is_list = transactions_in(body)
-        payments = {tx.id: tx for tx in transactions if tx.operations != (Transfer(tx.sender, 0),)}
+        payments = {tx.id: tx for tx in transactions if self.is_payment(tx)}
         with self._arrival:
             for payment in (tx for id, tx in payments.items() if id not in self.payments):
                 self.payments[payment.id] = payment

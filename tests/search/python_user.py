@@ -10,7 +10,10 @@ from typing import Any
 
 import tintype
 
-client = tintype.Client(*sys.argv[2:], trust=tintype.Genesis.load(sys.argv[1]) if sys.argv[1] else None)
+# The first argument is a genesis file, `unverified`, or empty.
+root, *nodes = sys.argv[1:]
+trust = None if root in ("", "unverified") else tintype.Genesis.load(root)
+client = tintype.Client(*nodes, trust=trust, unverified=root == "unverified")
 
 
 @cache

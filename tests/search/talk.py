@@ -16,8 +16,9 @@ from harness.program import TIMEOUT_SECONDS, Program, eventually, fetch
 from harness.proxy import proxy
 from harness.scene import LAST_VALID
 from liar import HONEST, Liar, Lie, Reply
+from nodes import command
 from orders import Verdict
-from users import SCRIPTED, User, order_for, user_of
+from users import SCRIPTED, CommandLine, User, order_for, user_of
 
 from tintype import Operation, SecretKey, Transaction, Transfer
 
@@ -58,10 +59,10 @@ class Chain:
     def commit(self, key: SecretKey, nonce: int, *operations: Operation) -> str:
         return self.await_commit(self.post(key, nonce, operations))
 
-    def fund(self, *keys: SecretKey) -> None:
+    def fund(self, *keys: SecretKey) -> str:
         with self.lock:
             id = self.post(self.faucet, next(self.nonces), [Transfer(key.address, FUNDS) for key in keys])
-        self.await_commit(id)
+        return self.await_commit(id)
 
 
 class Talk(unittest.TestCase):
@@ -83,7 +84,13 @@ class Talk(unittest.TestCase):
         self.key_file.write_text(payer.seed)
         chain.fund(payer, self.recipient)
 
-    def begin(self, lie: Lie, has_second_node: bool = False, trusts: bool = True, answer: Callable[[str, bytes | None], Reply | None] | None = None) -> None:
+    def begin(
+        self,
+        lie: Lie,
+        has_second_node: bool = False,
+        trusts: bool = True,
+        answer: Callable[[str, bytes | None], Reply | None] | None = None,
+    ) -> None:
         self.liar.lie = lie
         urls = [self.cleanup.enter_context(proxy(self.chain.url, answer or self.liar.answer)), self.chain.url]
         urls = urls[: 1 + has_second_node]
@@ -129,6 +136,14 @@ class Talk(unittest.TestCase):
 
     def pay_in_a_hurry(self, **options: Any) -> Any:
         return self.pay(seconds=self.hurried_seconds, **options)
+
+    def run_command(self, *words: object, seconds: int = PATIENT_SECONDS) -> tuple[int, Any]:
+        assert isinstance(self.user, CommandLine)
+        code, answer = command(self.program, *self.user.place, *words, "--timeout", seconds)
+        self.liar.transcript.append(f"=> exit code {code}: {answer!s:.300}")
+        if seconds != PATIENT_SECONDS and not self.liar.payments:
+            raise TooSlow
+        return code, answer
 
     def check_report(self, answer: Any) -> None:
         """A reported block is the true one, and a command's exit code agrees with its status."""

@@ -16,7 +16,7 @@ from functools import partial
 import lies
 from harness.program import fetch
 from harness.scene import Scene
-from liar import HONEST, Lie, nothing
+from liar import HONEST, Lie, nothing, reply
 from model import reserved
 from orders import Verdict
 from talk import AMOUNT, FUNDS, Chain, Talk, TooSlow
@@ -108,6 +108,57 @@ def repeats_a_refusal(talk, code, passes_on, **setting):
     talk.assert_paid(1)
 
 
+def repeats_a_refusal_late(talk, passes_on):
+    talk.use_own_clock()
+    talk.begin(Lie(lies.refused("insufficient_for_fee"), nothing, passes_on))
+    talk.pay_in_a_hurry()
+    talk.stop_lying()
+    talk.skip(LATE_SECONDS)
+    if passes_on:
+        talk.assertEqual(Verdict.read(talk.pay()).code, "already_sent")
+    else:
+        talk.assert_decided(talk.pay())
+    talk.assert_paid(1)
+
+
+def repeats_a_refusal_late_on_an_old_state(talk):
+    """The node proves that the nonce is unused, with a state from before the payment."""
+    path = f"/v1/accounts/{talk.payer.address}?proof=true"
+    old_state = reply(talk.liar.get(path))
+    talk.use_own_clock()
+    lie = Lie(lies.refused("insufficient_for_fee"), nothing)
+    talk.begin(lie, answer=lambda asked, body: old_state if asked == path else talk.liar.answer(asked, body))
+    talk.pay_in_a_hurry()
+    talk.skip(LATE_SECONDS)
+    talk.pay_in_a_hurry()
+    talk.assert_paid(1)
+
+
+def is_refused_after_a_timeout(talk):
+    """Only the refusal of a first attempt is reported without proof."""
+    talk.time_out(SILENT)
+    talk.liar.lie = Lie(lies.refused("insufficient_for_fee"), nothing)
+    talk.assert_undecided(talk.pay_in_a_hurry())
+    talk.stop_lying()
+    talk.assert_decided(talk.pay(), repeated=True)
+    talk.assert_paid(1)
+
+
+def is_given_a_later_nonce(talk):
+    """If the sender then moved to the lower nonce, the withheld payment would be next."""
+
+    def answer(path, body):
+        if path.startswith(f"/v1/accounts/{talk.payer.address}") and not talk.liar.payments:
+            return reply(talk.liar.get(path) | {"next_nonce": 1})
+        return talk.liar.answer(path, body)
+
+    talk.begin(Lie(lies.refused("future_nonce"), nothing, passes_on=False), answer=answer)
+    talk.assertNotEqual(talk.pay_in_a_hurry().get("status"), "committed")
+    talk.stop_lying()
+    talk.assert_decided(talk.pay())
+    talk.assert_paid(1)
+
+
 def racing(talk, lie, rival_operation):
     """Another app uses the nonce of the first payment, just before the node gets that."""
 
@@ -196,6 +247,14 @@ def repeats_late(talk):
     talk.assert_paid(2)
 
 
+def repeats_late_without_proof(talk):
+    talk.use_own_clock()
+    talk.time_out(SILENT)
+    talk.skip(LATE_SECONDS)
+    talk.assertEqual(Verdict.read(talk.pay()).code, "already_sent")
+    talk.assert_paid(1)
+
+
 def repeats_late_after_a_rival(talk):
     """The first call is proven to have paid nothing."""
     talk.use_own_clock()
@@ -229,6 +288,27 @@ def repeats_many_at_once(talk):
     talk.assert_paid(EQUAL_PAYMENTS)
 
 
+def pays_a_list(talk, lie):
+    """The node tells the truth about the transactions that only keep the list's progress."""
+    (talk.desk / "rows.csv").write_text(f"to,amount\n{talk.recipient.address},{AMOUNT}\n")
+    talk.liar.is_payment = lambda tx: Transfer(talk.recipient.address, AMOUNT) in tx.operations
+    talk.liar.decoys["earlier nonce"] = talk.chain.fund(talk.payer)
+    talk.begin(lie)
+    words = ("tx", "pay", talk.desk / "rows.csv", "--label", "rows", "--key", talk.key_file)
+    talk.assertIn(talk.run_command(*words, seconds=talk.hurried_seconds)[0], (0, 1, 5) if lie.passes_on else (1, 5))
+    talk.stop_lying()
+    talk.assertEqual(talk.run_command(*words)[0], 0)
+    talk.assert_paid(1)
+
+
+def sends_a_signed_file(talk, lie):
+    talk.begin(lie)
+    transfer = ("transfer", talk.payer.address, talk.recipient.address, AMOUNT, "--key", talk.key_file)
+    (talk.desk / "signed.json").write_text(json.dumps(talk.run_command("tx", *transfer, "--sign-only")[1]))
+    talk.assertIn(talk.run_command("tx", "send", talk.desk / "signed.json", seconds=talk.hurried_seconds)[0], (1, 5))
+    talk.assert_paid(1)
+
+
 def rows(script, table, *names, suffix="", **arguments):
     return {name + suffix: partial(script, lie=table[name], **arguments) for name in names or table}
 
@@ -242,6 +322,12 @@ CONVERSATIONS: dict[str, Callable[[Talk], None]] = {
     "a timeout, and `again`": pays_again_on_purpose,
     "a timeout, another payment, and a repeat": pays_another_amount_in_between,
     "a timeout, and a late repeat": repeats_late,
+    "a timeout, and a late repeat without proof": repeats_late_without_proof,
+    "a timeout, and a refusal of the repeat": is_refused_after_a_timeout,
+    "a refusal, and a late repeat": partial(repeats_a_refusal_late, passes_on=False),
+    "a refusal of what is passed on, and a late repeat": partial(repeats_a_refusal_late, passes_on=True),
+    "a refusal of what is passed on, and a late repeat on an old state": repeats_a_refusal_late_on_an_old_state,
+    "a false next nonce, and then future_nonce": is_given_a_later_nonce,
     "a timeout, a rival, and a late repeat": repeats_late_after_a_rival,
     "equal payments time out, and more follow at once": repeats_many_at_once,
     "equal payments at once": partial(pays_many_at_once, lie=HONEST),
@@ -274,6 +360,15 @@ CONVERSATIONS: dict[str, Callable[[Talk], None]] = {
     **rows(finds_the_result, lies.ABOUT_A_FAILURE, "called committed in a forged block", **TOO_MUCH, **SECOND),
 }
 
+IN_A_LIST = {"suffix": ", in a list"}
+SIGNED = {"suffix": ", for a signed file"}
+OF_COMMANDS_ONLY: dict[str, Callable[[Talk], None]] = {
+    **rows(pays_a_list, lies.ABOUT_A_SUCCESS, *lies.ABOUT_THE_NONCE, "called failed, also in its path", **IN_A_LIST),
+    **rows(pays_a_list, lies.ABOUT_A_WITHHELD_ONE, **IN_A_LIST),
+    **rows(pays_a_list, lies.WITH_DECOYS, "withheld, and called committed with another's proof", **IN_A_LIST),
+    **rows(sends_a_signed_file, lies.ABOUT_A_SUCCESS, "stale_nonce with a false replaced_by", "expired", **SIGNED),
+}
+
 
 class Conversations(Scene):
     @classmethod
@@ -294,15 +389,15 @@ class Conversations(Scene):
                     raise
         self.fail("no payment has reached the node")
 
-    def check(self, name):
+    def check(self, name, table=CONVERSATIONS):
         with ThreadPoolExecutor(AT_ONCE) as pool:
-            tasks = {title: pool.submit(self.converse, name, script) for title, script in CONVERSATIONS.items()}
+            tasks = {title: pool.submit(self.converse, name, script) for title, script in table.items()}
         for title, task in tasks.items():
             with self.subTest(title):
                 task.result()
 
     def test_commands(self):
-        self.check("commands")
+        self.check("commands", CONVERSATIONS | OF_COMMANDS_ONLY)
 
     def test_rust(self):
         self.check("rust")
