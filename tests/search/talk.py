@@ -148,7 +148,7 @@ class Talk(unittest.TestCase):
     def check_report(self, answer: Any) -> None:
         """A reported block is the true one, and a command's exit code agrees with its status."""
         verdict = Verdict.read(answer)
-        if verdict.code == "verification_failed" and not verdict.id:
+        if verdict.code in ("verification_failed", "unverified") and not verdict.id:
             return
         if verdict.code == "already_sent":
             verdict = Verdict("failed")

@@ -85,17 +85,26 @@ def is_not_fooled_by_an_approval(talk):
 
 
 def is_not_fooled_by_another_reference(talk):
-    """The node answers for an unused reference with the record of a used one."""
+    """The node answers for an unused reference with the record of a used one, and no proof."""
+    forged = []
+
+    def renamed(text, old, new):
+        for spell in (str, lambda word: word.encode().hex(), lambda word: word.encode().hex("%")):
+            text = text.replace(spell(old), spell(new))
+        return text
 
     def answer(path, body):
-        if "INV-2" in path and (found := talk.liar.get(path.replace("INV-2", "INV-1"))):
-            return 200, json.dumps(found).replace("INV-1", "INV-2").encode()
+        if (used := renamed(path, "INV2", "INV1")) != path and (found := talk.liar.get(used)):
+            forged.append({name: found[name] for name in found if name not in ("proof", *lies.PROOF_FIELDS)})
+            return 200, renamed(json.dumps(forged[-1]), "INV1", "INV2").encode()
         return talk.liar.answer(path, body)
 
     talk.begin(HONEST, answer=answer)
-    talk.assert_decided(talk.pay(reference="INV-1"), repeated=False)
-    if talk.pay_in_a_hurry(reference="INV-2").get("status") == "committed":
+    talk.assert_decided(talk.pay(reference="INV1"), repeated=False)
+    if talk.pay_in_a_hurry(reference="INV2").get("status") == "committed":
         talk.assert_paid(2)
+    if not forged:
+        raise TooSlow
 
 
 def repeats_a_refusal(talk, code, passes_on, **setting):
