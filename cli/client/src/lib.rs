@@ -70,7 +70,7 @@ pub use programs::{
 pub use proof_checker::{ProofChecker, light_block, light_block_or_later};
 pub use records::{SpaceRecords, get_first_records, get_records};
 pub use references::{get_reference, get_unit};
-pub use sender::{Options, Progress, Sender, forget_note};
+pub use sender::{NEW_ADDRESS_CODE, Options, Progress, Sender, forget_note};
 pub use statement::{ProvenParts, STATEMENT_LINES_MAX, Statement, StatementLine, get_statement};
 pub use transaction::{FoundTransaction, get_transaction};
 pub use trust_path::TrustPath;

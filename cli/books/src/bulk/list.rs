@@ -3,7 +3,7 @@
 //! The hash covers what the rows mean, and not how they were saved: neither the form of the file, of
 //! an address or of a number, nor the order of the columns.
 
-use super::{RowSet, same_rows::Fingerprint};
+use super::{RowSet, fingerprint::Fingerprint};
 use crate::rows::{Cell, Row, RowFile, RowPlace, invalid};
 use client::{Error, Result};
 use ledger::{

@@ -11,7 +11,8 @@
 //! account never gets two.
 
 use super::{
-    Bulk, Payer, RowList, RowSet, list::ListReading, payments::PaymentRules, same_rows::Fingerprint,
+    Bulk, Payer, RowList, RowSet, fingerprint::Fingerprint, list::ListReading,
+    payments::PaymentRules,
 };
 use crate::rows::RowFile;
 use client::{

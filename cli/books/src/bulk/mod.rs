@@ -19,6 +19,7 @@
 mod batch;
 mod earlier;
 mod evidence;
+mod fingerprint;
 mod flight;
 mod funds;
 mod list;
@@ -35,7 +36,6 @@ pub use list::{AmountScale, KnownAccounts, RowList};
 pub use markers::Label;
 pub use payments::PaymentRules;
 pub use plan::Summary;
-pub use recipients::NEW_ADDRESS_CODE;
 pub use same_rows::SAME_ROWS_CODE;
 
 use client::{Client, Error, ErrorKind, ProofChecker, Result};

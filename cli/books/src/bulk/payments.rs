@@ -1,8 +1,8 @@
 //! Reads a list of payments as a whole: its amounts, its payer, its memos, and what it ignores.
 
 use super::{
+    fingerprint::FingerprintBuilder,
     list::{AmountScale, KnownAccounts, ListReading, ListRow, ReferenceUse, RowList},
-    same_rows::FingerprintBuilder,
 };
 use crate::rows::{AmountColumn, CURRENCY_COLUMNS, Row, RowFile, RowPlace, is_named};
 use client::Result;

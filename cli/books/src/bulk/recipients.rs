@@ -8,16 +8,13 @@ use super::{
     targets::{Targets, place_of},
 };
 use crate::rows::invalid;
-use client::{Client, Error, ErrorKind, Result};
+use client::{Client, Error, ErrorKind, NEW_ADDRESS_CODE, Result};
 use ledger::{
     hash::Address,
     keys::PublicKey,
     state::{entries::Key, tree::Place},
     transaction::Operation,
 };
-
-/// The code of the error about such a recipient. It is wrong usage.
-pub const NEW_ADDRESS_CODE: &str = "new_address";
 
 impl Bulk<'_> {
     /// `existing` has the sorted digits of the `targets` that have accounts.

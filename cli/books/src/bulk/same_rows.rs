@@ -12,86 +12,19 @@ use super::{
     markers::{Claim, ListMarker, get_account},
     references::{LOOKUP_ROWS_MAX, find_references},
 };
-use crate::rows::Row;
 use client::{Client, Error, ErrorKind, Result, api, bulk::for_each_entry, light_block_or_later};
 use ledger::{
     block::CertifiedHeader,
     codec,
-    hash::{Address, Hash},
     state::entries::{Key, Record},
-    units::{Amount, Height},
+    units::Height,
 };
-use serde::{Deserialize, Serialize};
 use serde_json::json;
-use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 
 /// The code of the refusal.
 pub const SAME_ROWS_CODE: &str = "already_sent";
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
-
-/// Sums of the hashes of rows, which do not depend on their order.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Fingerprint {
-    /// Over the recipients and amounts.
-    payments: u64,
-    /// The same with the texts of each column of memos or references.
-    columns: BTreeMap<String, u64>,
-    /// The list's hash without references, for markers that have no fingerprint.
-    #[serde(skip)]
-    in_order: Hash,
-}
-
-pub(super) struct FingerprintBuilder {
-    names: Vec<String>,
-    sums: Fingerprint,
-    in_order: Sha256,
-}
-
-impl FingerprintBuilder {
-    pub fn new(columns: &[&str]) -> Self {
-        let mut names = Vec::from_iter(columns.iter().map(|name| name.trim().to_lowercase()));
-        names.sort_unstable();
-        names.dedup();
-        Self {
-            names,
-            sums: Fingerprint::default(),
-            in_order: Sha256::new_with_prefix(codec::encode(&None::<&str>)),
-        }
-    }
-
-    pub fn add(&mut self, row: &Row<'_>, to: Address, amount: Amount) {
-        let payment = codec::encode(&(to, amount));
-        let add = |sum: &mut u64, text: &str| {
-            let hash = Sha256::new_with_prefix(&payment)
-                .chain_update(text)
-                .finalize();
-            *sum = sum.wrapping_add(
-                hash.first_chunk()
-                    .map_or(0, |bytes| u64::from_be_bytes(*bytes)),
-            );
-        };
-        self.in_order.update(&payment);
-        add(&mut self.sums.payments, "");
-        for name in &self.names {
-            let text = String::from_iter(row.text(name).unwrap_or_default().split_whitespace());
-            if !text.is_empty() {
-                // A spreadsheet saves 007 as 7.
-                add(
-                    self.sums.columns.entry(name.clone()).or_default(),
-                    text.trim_start_matches('0'),
-                );
-            }
-        }
-    }
-
-    pub fn finish(self) -> Fingerprint {
-        Fingerprint {
-            in_order: Hash(self.in_order.finalize().into()),
-            ..self.sums
-        }
-    }
-}
 
 /// A list with the same recipients and amounts.
 struct EarlierList {

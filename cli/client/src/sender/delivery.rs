@@ -100,7 +100,7 @@ impl<'a> Delivery<'a> {
 
     /// Sets whether an earlier call may have given the transaction to a node.
     pub fn sent_before(self, is_sent: bool) -> Self {
-        let doubt = is_sent.then(|| unproven("unreachable", "an earlier call has sent it"));
+        let doubt = is_sent.then(|| doubt_of("unreachable", "an earlier call has sent it"));
         Self { doubt, ..self }
     }
 
@@ -115,7 +115,7 @@ impl<'a> Delivery<'a> {
                 },
                 Err(PostFailure::Refused(error)) if self.needs_proof(&error.code) => self
                     .doubt
-                    .insert(unproven(&error.code, &error.message))
+                    .insert(doubt_of(&error.code, &error.message))
                     .clone(),
                 Err(PostFailure::Refused(error)) if self.doubt.is_none() => return Err(error),
                 Err(PostFailure::Unclear(error)) => self.doubt.insert(error).clone(),
@@ -171,7 +171,13 @@ impl<'a> Delivery<'a> {
         if verdict.status == TransactionStatusKind::Pending || is_refusal {
             return Ok(Delivered::Claimed(verdict));
         }
-        if let Some(fate) = evidence.fate(&node) {
+        if let Some(mut fate) = evidence.fate(&node) {
+            // The node's words also name the account's next nonce.
+            if let Fate::Dead(proven) = &mut fate
+                && proven.code == verdict.code
+            {
+                proven.answer.message = verdict.answer.message;
+            }
             return Ok(Delivered::Proven(fate));
         }
         if let (Some(key), "future_nonce") = (self.key, &*code) {
@@ -188,9 +194,9 @@ impl<'a> Delivery<'a> {
                 node.name(),
                 reason_of(&verdict)
             );
-            return Err(unproven("unproven", &why));
+            return Err(Error::new(ErrorKind::Unreachable, "unproven", why));
         }
-        Err(unproven(&code, reason_of(&verdict)))
+        Err(doubt_of(&code, reason_of(&verdict)))
     }
 
     /// Whether a refusal with this code would make somebody sign with another nonce. A caller that
@@ -394,7 +400,7 @@ fn holds_only_here(verdict: &Verdict) -> bool {
 }
 
 /// The reason why a transaction may be committed.
-fn unproven(code: &str, why: &str) -> Error {
+fn doubt_of(code: &str, why: &str) -> Error {
     Error::new(ErrorKind::Unreachable, code.to_owned(), why)
 }
 

@@ -23,6 +23,7 @@ mod trust;
 mod turn;
 
 pub use notes::forget_note;
+pub use recipients::NEW_ADDRESS_CODE;
 
 use crate::{Client, Error, ErrorKind, Explained, Result, paths};
 use api_types::{DryRun, TransactionAnswer};

@@ -17,6 +17,8 @@ use std::{
     sync::{MutexGuard, PoisonError},
 };
 
+pub const NEW_ADDRESS_CODE: &str = "new_address";
+const INVALID_ADDRESS_CODE: &str = "invalid_address";
 /// A sender forgets the oldest confirmed address beyond these, and then asks the chain again.
 const CONFIRMED_MAX: usize = 1 << 16;
 
@@ -46,7 +48,7 @@ impl Sender {
     /// # Errors
     /// `invalid_address`.
     pub fn recipient(&self, text: &str) -> Result<Address> {
-        let invalid = |why: IdentityError| Error::failed("invalid_address", why.to_string());
+        let invalid = |why: IdentityError| Error::failed(INVALID_ADDRESS_CODE, why.to_string());
         match Identity::parse(text).map_err(invalid)? {
             Identity::Address(bytes) => {
                 self.confirmed().insert(Address(bytes));
@@ -102,7 +104,7 @@ fn recipients_of(operation: &Operation) -> Vec<Address> {
 
 fn unknown(address: Address) -> Error {
     let message = format!("nothing was signed: the chain does not know the address {address}");
-    Error::failed("new_address", message).help(
+    Error::failed(NEW_ADDRESS_CODE, message).help(
         "check each digit. Then pass its `tt1...` form to `Sender::recipient`, or send through `Sender::new_address`",
     )
 }

@@ -18,8 +18,8 @@ use crate::{
 };
 use books::{
     bulk::{
-        AmountScale, Bulk, Label, ListConsent, NEW_ADDRESS_CODE, Payer, PaymentRules, RowCounts,
-        RowList, RowResult, RowStatus, SAME_ROWS_CODE, Summary,
+        AmountScale, Bulk, Label, ListConsent, Payer, PaymentRules, RowCounts, RowList, RowResult,
+        RowStatus, SAME_ROWS_CODE, Summary,
     },
     rows::RowFile,
 };
@@ -184,7 +184,7 @@ fn send(
     let mut bulk = Bulk::new(payer, rows, label.clone(), consent);
     let mut summary = bulk.check().map_err(|error| {
         let mut failure = Failure::from(error);
-        if failure.code == NEW_ADDRESS_CODE {
+        if failure.code == client::NEW_ADDRESS_CODE {
             failure.exit = Exit::Usage;
         }
         failure
