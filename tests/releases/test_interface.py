@@ -1,4 +1,4 @@
-"""Nothing that a release offered to scripts and apps has disappeared."""
+"""Nothing that a release offered to scripts and apps has disappeared, unless on purpose."""
 
 import re
 import shutil
@@ -9,6 +9,15 @@ from pathlib import Path
 import interface
 from harness.program import LAST_RELEASE, RELEASES, ROOT, binary, releases
 from tour import ACCESS, BOOKS, PROGRAMS, REFERENCES, fields
+
+REMOVED = (
+    # A saved proof contains only what is proven. The changelog has the upgrade step.
+    "exit 0: query account alice --proof: .name",
+    "exit 0: query account alice --proof: .node_says",
+    "exit 0: verify answer proof.json: .not_proven[]",
+    # No README or example has shown it.
+    "python Client: confirm",
+)
 
 
 class Interface(unittest.TestCase):
@@ -21,7 +30,8 @@ class Interface(unittest.TestCase):
     def test_nothing_has_disappeared(self):
         for release in releases(interface.FILE):
             with self.subTest(release.name):
-                self.assertEqual(interface.lost(interface.load(release), self.today), [])
+                lost = interface.lost(interface.load(release), self.today)
+                self.assertEqual([name for name in lost if not name.startswith(REMOVED)], [])
 
     def test_the_next_recording_has_the_later_steps(self):
         seen = {re.sub(r"exit (0: )?|:", "", subject) for subject in self.today}
