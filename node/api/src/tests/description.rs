@@ -25,7 +25,7 @@ fn has_limits(parameter: &serde_json::Value) -> bool {
 }
 
 /// A new path must be added here, too.
-const PATHS: [&str; 48] = [
+const PATHS: [&str; 49] = [
     "/health",
     "/ready",
     "/caught-up",
@@ -38,6 +38,7 @@ const PATHS: [&str; 48] = [
     "/v1/accounts",
     "/v1/accounts/{address}",
     "/v1/accounts/{address}/movements",
+    "/v1/accounts/{address}/nonces/{nonce}",
     "/v1/accounts/{address}/references/{text}",
     "/v1/accounts/{address}/transactions",
     "/v1/spaces",
