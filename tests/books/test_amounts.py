@@ -92,6 +92,13 @@ class WithUnit(Lists):
         self.assertIn("set once", program.run("tx unit USD --decimals 2")[1]["error"]["help"])
         self.assert_has(fetch(f"{program.url('testnet/node0')}/v1/unit"), symbol="EUR", decimals=2)
 
+    def test_json_numbers_are_the_stored_integers(self):
+        rows = [{"to": "bob", "amount": 51}, {"to": "carol", "amount": 7}]
+        self.program.write("numbers.json", rows)
+        self.assertEqual(self.program("tx pay numbers.json --label numbers --dry-run")["total"], 58)
+        self.program.write("texts.json", [*rows, {"to": "dave", "amount": "50"}])
+        self.assert_fails("tx pay texts.json --label texts --dry-run", 1, "invalid_file")
+
     def test_a_genesis_reads_balances_like_a_testnet(self):
         self.program("init --dir host")
         self.program("genesis host --accounts-file accounts.csv --unit EUR --decimals 2 --new-address")

@@ -124,3 +124,19 @@ class Undecided(Scene):
         with open("/dev/full", "w") as full:
             self.assertEqual(self.program.execute(line, stdout=full).returncode, 1)
         self.assert_has(self.program(line), repeated=True)
+
+    def test_a_transfer_of_everything_is_repeated_although_the_balance_has_changed(self) -> None:
+        net = self.network({"a": 1, "b": 1})
+        line = "tx transfer of-a of-bob all --key a/key --dir a"
+        with net.paused("b"):
+            code, first = self.program.run(f"{line} --timeout 1")
+            self.assertNotIn(code, (0, 3), first)
+        self.assert_has(self.program(line), id=first["id"], repeated=True)
+        self.assertNotEqual(self.program(line)["id"], first["id"])
+
+    def test_a_slow_clock_does_not_stop_a_payment_under_a_reference(self) -> None:
+        self.network({"a": 1})
+        late = replace(self.program, env=dict(self.program.env))
+        set_clock(late, int(time.time()) - 300)
+        paid = late("tx transfer of-a of-bob 7 --reference INV-7 --key a/key --dir a")
+        self.assert_has(paid, status="committed", verified=True)

@@ -117,6 +117,14 @@ def repeats_a_refusal(talk, code, passes_on, **setting):
     talk.assert_paid(1)
 
 
+def repeats_a_lasting_refusal(talk):
+    """The node goes on refusing, but the nonce shows the payment."""
+    talk.begin(Lie(lies.refused("insufficient_for_fee")))
+    if Verdict.read(talk.pay_in_a_hurry()).status != "committed":
+        talk.assert_decided(talk.pay(), repeated=True)
+    talk.assert_paid(1)
+
+
 def repeats_a_refusal_late(talk, passes_on):
     talk.use_own_clock()
     talk.begin(Lie(lies.refused("insufficient_for_fee"), nothing, passes_on))
@@ -333,6 +341,7 @@ CONVERSATIONS: dict[str, Callable[[Talk], None]] = {
     "a timeout, and a late repeat": repeats_late,
     "a timeout, and a late repeat without proof": repeats_late_without_proof,
     "a timeout, and a refusal of the repeat": is_refused_after_a_timeout,
+    "a lasting refusal of what is passed on, and a repeat": repeats_a_lasting_refusal,
     "a refusal, and a late repeat": partial(repeats_a_refusal_late, passes_on=False),
     "a refusal of what is passed on, and a late repeat": partial(repeats_a_refusal_late, passes_on=True),
     "a refusal of what is passed on, and a late repeat on an old state": repeats_a_refusal_late_on_an_old_state,

@@ -106,6 +106,16 @@ impl<'a> Submission<'a> {
     }
 
     pub(crate) fn send(&self, key: &SecretKey, operations: Vec<Operation>) -> Result {
+        self.send_named(key, operations.clone(), operations)
+    }
+
+    /// `name` identifies a repeat of the command, see [`client::Sender::naming_calls`].
+    pub(crate) fn send_named(
+        &self,
+        key: &SecretKey,
+        operations: Vec<Operation>,
+        name: Vec<Operation>,
+    ) -> Result {
         let Self { context, args, .. } = *self;
         if args.last_valid.is_some() {
             return signed::sign_offline(context, args, key, operations, self.typed);
@@ -117,7 +127,9 @@ impl<'a> Submission<'a> {
             }
             _ => failure,
         })?;
-        let mut sender = sender(&client, context)?.noting_in(notes_dir(context).as_deref());
+        let mut sender = sender(&client, context)?
+            .noting_in(notes_dir(context).as_deref())
+            .naming_calls(name);
         if args.again {
             sender = sender.again();
         }

@@ -33,7 +33,7 @@ fn followers_end_and_readers_go_on_when_the_chain_goes_back() {
     let key = node::config::read_key(&net.dir().join("keys/alice")).unwrap();
     let (to, amount) = (Address([7; 32]), Amount(5000));
     let options = Options::waiting(Some(Duration::from_secs(60)));
-    let sender = Sender::new(&client).unwrap();
+    let sender = Sender::new(&client).unwrap().new_address();
     let paid = sender.send(&key, &[Operation::Transfer { to, amount }], options);
     assert_eq!(client.min_height(), paid.unwrap().height);
 

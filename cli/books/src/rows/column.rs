@@ -32,6 +32,8 @@ pub struct AmountColumn<'a> {
     /// Whether an amount has decimals, or names its unit itself.
     shows_unit: bool,
     has_json_number: bool,
+    /// Whether an amount is no JSON number.
+    has_text: bool,
     /// Whether other cells may cast doubt on an amount.
     checks_other_cells: bool,
     other_readings: OtherReadings<'a>,
@@ -65,6 +67,7 @@ impl<'a> AmountColumn<'a> {
             common: None,
             shows_unit: false,
             has_json_number: false,
+            has_text: false,
             checks_other_cells: true,
             other_readings: OtherReadings::new(unit),
         })
@@ -123,6 +126,7 @@ impl<'a> AmountColumn<'a> {
         self.refuse_second_currency(row)?;
         self.shows_unit |= !(decimal.fraction.is_empty() && in_cell.is_empty());
         self.has_json_number |= row.is_json(name);
+        self.has_text |= !row.is_json(name);
         let amount = match (unit, self.unit) {
             (Some(unit), _) => {
                 decimal.exact(decimal.whole).map_err(wrong)?;
@@ -190,7 +194,9 @@ impl<'a> AmountColumn<'a> {
                 "no unit is set, so 15 {named:.12} is read as the number 15, which is 0.15 under a unit with two decimals"
             )));
         };
-        if self.shows_unit || unit.decimals() == 0 {
+        // Programs write JSON, in which a bare number is always the stored integer.
+        let is_json_integers = named.is_empty() && !self.has_text;
+        if self.shows_unit || unit.decimals() == 0 || is_json_integers {
             return Ok(None);
         }
         let (symbol, totals) = (unit.symbol(), self.other_readings.totals_by_scale());

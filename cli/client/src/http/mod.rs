@@ -107,8 +107,6 @@ pub struct Client {
     min_height: Option<Height>,
     /// The highest block with a transaction that was sent through this client or a clone.
     written: Arc<Mutex<Option<SeenBlock>>>,
-    /// The newest block that was verified through this client or a clone.
-    newest: Arc<Mutex<Option<SeenBlock>>>,
     pub(crate) currency: Box<newest_block::Currency>,
     last_probe: Arc<Mutex<Option<head::LastProbe>>>,
 }
@@ -135,7 +133,6 @@ impl Client {
             deadline: None,
             min_height: None,
             written: Arc::default(),
-            newest: Arc::default(),
             currency: Box::default(),
             last_probe: Arc::default(),
         }

@@ -22,6 +22,8 @@ const FILE_BYTES: usize = 256;
 /// The settings of a client for reads of the present.
 #[derive(Clone, Debug)]
 pub(crate) struct Currency {
+    /// The newest block that was verified through this client or a clone.
+    newest: Arc<Mutex<Option<SeenBlock>>>,
     pub max_age: Duration,
     pub is_space_follower: bool,
     /// Whether a read waits for the node to catch up.
@@ -34,6 +36,7 @@ pub(crate) struct Currency {
 impl Default for Currency {
     fn default() -> Self {
         Self {
+            newest: Arc::default(),
             max_age: DEFAULT_MAX_AGE,
             is_space_follower: false,
             waits: true,
@@ -70,7 +73,11 @@ impl Client {
 
     /// The newest block that was verified through this client or a clone.
     pub(crate) fn newest_block(&self) -> Option<SeenBlock> {
-        *self.newest.lock().unwrap_or_else(PoisonError::into_inner)
+        *self
+            .currency
+            .newest
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Like [`Client::newest_block`], with that of the file.
@@ -84,7 +91,11 @@ impl Client {
 
     /// Notes a block whose certificate was verified.
     pub(crate) fn note_verified(&self, block: SeenBlock) {
-        let mut newest = self.newest.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut newest = self
+            .currency
+            .newest
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         if newest.is_some_and(|old| !block.supersedes(&old)) {
             return;
         }

@@ -413,7 +413,7 @@ impl<'a> ProofChecker<'a> {
         {
             return Err(self.other_chain(header.chain, genesis.chain_id()));
         }
-        if let Some(header) = &state_proof.header {
+        if let (Some(header), false) = (&state_proof.header, self.accepts_any_age) {
             self.refuse_future(header)?;
         }
         let state = match (&state_proof.header, &state_proof.certificate) {

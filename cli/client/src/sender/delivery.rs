@@ -74,9 +74,9 @@ impl Delivered {
 /// What a node says about the transaction.
 enum Claim {
     /// The answer to a `POST`, or to a lookup that did not wait.
-    AtOnce(Verdict),
+    AtOnce(Box<Verdict>),
     /// The answer after the node had accepted the transaction, and the sender has waited.
-    Awaited(AnswerWithProof),
+    Awaited(Box<AnswerWithProof>),
 }
 
 impl<'a> Delivery<'a> {
@@ -147,11 +147,11 @@ impl<'a> Delivery<'a> {
             Claim::AtOnce(answer) => (
                 true,
                 AnswerWithProof {
-                    answer,
+                    answer: *answer,
                     proof: None,
                 },
             ),
-            Claim::Awaited(claim) => (false, claim),
+            Claim::Awaited(claim) => (false, *claim),
         };
         let node = self.nodes.node();
         let evidence = Evidence::new(self.nodes, self.signed);
@@ -236,7 +236,7 @@ impl<'a> Delivery<'a> {
         if self.waits && is_on_node {
             return self.wait_for_block(verdict).map_err(PostFailure::Unclear);
         }
-        Ok(Claim::AtOnce(self.unless_known_elsewhere(verdict)))
+        Ok(Claim::AtOnce(self.unless_known_elsewhere(verdict).into()))
     }
 
     /// A node refuses bytes at first sight although an earlier call has given them to another one.
@@ -357,7 +357,7 @@ impl<'a> Delivery<'a> {
             {
                 self.nodes.current.set(index);
                 if answer.status != TransactionStatusKind::Pending {
-                    return Ok(Claim::AtOnce(answer));
+                    return Ok(Claim::AtOnce(answer.into()));
                 }
                 gap = None;
             } else if let Some(key) = self.key {
@@ -365,7 +365,7 @@ impl<'a> Delivery<'a> {
             }
             step_started = Instant::now();
         }
-        Ok(Claim::Awaited(claim))
+        Ok(Claim::Awaited(claim.into()))
     }
 
     /// If an earlier transaction of the account was dropped, this one waits for its nonce. Returns

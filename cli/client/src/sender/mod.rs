@@ -93,6 +93,8 @@ pub struct Sender {
     /// The note of the last result. It stays in its folder until the caller has had time to show
     /// that result, which is until the next result or the end of this sender.
     settled: Cell<Option<HeldNote>>,
+    /// What identifies a call in place of its operations.
+    call_name: Option<Vec<Operation>>,
     pays_again: bool,
     confirmed: Arc<Mutex<ConfirmedAddresses>>,
     accepts_new_addresses: bool,
@@ -131,6 +133,7 @@ impl Sender {
             trust: SenderTrust::default(),
             notes: Some(Notes::Memory(Arc::default())),
             settled: Cell::new(None),
+            call_name: None,
             pays_again: false,
             confirmed: Arc::default(),
             accepts_new_addresses: false,
@@ -172,6 +175,7 @@ impl Sender {
             trust: self.trust.clone(),
             notes: self.notes.clone(),
             settled: Cell::new(None),
+            call_name: self.call_name.clone(),
             confirmed: self.confirmed.clone(),
             ..*self
         }
@@ -182,6 +186,14 @@ impl Sender {
     #[must_use]
     pub fn noting_in(mut self, dir: Option<&Path>) -> Self {
         self.notes = dir.map(Notes::in_folder);
+        self
+    }
+
+    /// Takes all calls as identical to one with these operations. This is for a caller that derives
+    /// its operations from the state, so that its repeat has other ones.
+    #[must_use]
+    pub fn naming_calls(mut self, operations: Vec<Operation>) -> Self {
+        self.call_name = Some(operations);
         self
     }
 

@@ -89,7 +89,8 @@ impl Payment<'_> {
 
     /// Identical calls have the same hash.
     fn call(&self) -> Hash {
-        let call = (self.nodes.chain, self.key.address(), self.operations);
+        let operations = self.sender.call_name.as_deref().unwrap_or(self.operations);
+        let call = (self.nodes.chain, self.key.address(), operations);
         hash(Domain::TransactionPayload, &codec::encode(&call))
     }
 
@@ -120,7 +121,10 @@ impl Payment<'_> {
             }
             Some(fate) => Ok(Delivered::Proven(fate)),
             // Only one key of an account is valid for a nonce, so only one of the two can be applied.
-            None if signed.transaction.sender != self.key.public_key() && is_unused() => {
+            None if was_refused
+                && signed.transaction.sender != self.key.public_key()
+                && is_unused() =>
+            {
                 held.forget();
                 return Ok(None);
             }

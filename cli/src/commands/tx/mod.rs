@@ -71,7 +71,7 @@ pub fn run(context: &Context, args: &TxArgs) -> Result {
                 } => whole_balance::send(
                     &submission,
                     &signer,
-                    submission.complete(&signer, operations)?,
+                    &submission.complete(&signer, operations)?,
                 ),
                 _ => submit(&submission, &signer, operations),
             }

@@ -23,26 +23,22 @@ const POLL: Duration = Duration::from_millis(100);
 pub(super) fn send(
     submission: &Submission<'_>,
     signer: &Signer,
-    mut operations: Vec<Operation>,
+    operations: &[Operation],
 ) -> Result {
     let deadline = Instant::now() + Duration::from_secs(submission.args.timeout);
-    let has_reference = submission.args.reference.is_some();
-    let mut may_have_raced = has_reference;
+    let mut may_have_raced = submission.args.reference.is_some();
     loop {
-        let whole = match whole_balance(submission.context, signer, &operations) {
+        let whole = match whole_balance(submission.context, signer, operations) {
             // What waits may be the first attempt.
-            Err(why) if has_reference && why.code == "nonce_taken" && Instant::now() < deadline => {
+            Err(why) if why.code == "nonce_taken" && Instant::now() < deadline => {
                 std::thread::sleep(POLL);
                 continue;
             }
             whole => whole?,
         };
-        for operation in &mut operations {
-            if let Operation::Transfer { amount, .. } = operation {
-                *amount = whole;
-            }
-        }
-        match submission.send(&signer.key, operations.clone()) {
+        // A repeat finds another balance, so the amount must not identify the command.
+        let name = with_amount(operations, Amount(u64::MAX));
+        match submission.send_named(&signer.key, with_amount(operations, whole), name) {
             // The winner has found another balance.
             Err(why) if may_have_raced && why.code == Reason::REFERENCE_ERROR_CODE => {
                 may_have_raced = false
@@ -50,6 +46,16 @@ pub(super) fn send(
             sent => return sent,
         }
     }
+}
+
+fn with_amount(operations: &[Operation], whole: Amount) -> Vec<Operation> {
+    let mut operations = operations.to_vec();
+    for operation in &mut operations {
+        if let Operation::Transfer { amount, .. } = operation {
+            *amount = whole;
+        }
+    }
+    operations
 }
 
 /// The balance, less the fee and the deposits. For a repeat, it is what was paid the first time.

@@ -172,7 +172,8 @@ class SlipsTest(unittest.TestCase):
             self.assertTrue(client.transaction(sent.id).verified)
             self.assertTrue(client.statement(self.bob.address, None, sent.height).complete)
             # A node can prove the genesis state for ever.
-            self.proxy.change = lambda path, answer: (200, json.dumps(self.first).encode()) if "proof" in path else answer
+            first = (200, json.dumps(self.first).encode())
+            self.proxy.change = lambda path, answer: first if "proof" in path else answer
             replayed = Client(self.proxy.url, trust=self.testnet.genesis)
             self.assertRaisesRegex(UnreachableError, "height 0 is .* old", replayed.account, self.bob.address)
         for wrong in (0, -1, None, "1h", float("nan")):

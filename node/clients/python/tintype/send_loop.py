@@ -421,6 +421,9 @@ class SendLoop:
     def _give_up_unpaid(self, statuses: list[TransactionStatus]) -> None:
         """The first transaction cannot pay its fee. The later ones must not wait for its nonce."""
         first, *later = self._undecided
+        # The node may have passed it on when it refused an earlier call.
+        if first.inherited and (user := self.evidence().user_of_nonce(first.versions[-1])):
+            return self._settle(first, user)
         nonce, reason = first.versions[-1].nonce, statuses[0].message.partition("; it may still be")[0]
         refusal = RefusedError(UNPAID, reason, "fund the sender's account first")
         if later and first.error is None:
