@@ -125,6 +125,8 @@ class Undecided(Scene):
             self.assertEqual(self.program.execute(line, stdout=full).returncode, 1)
         self.assert_has(self.program(line), repeated=True)
 
+
+class WholeBalance(Scene):
     def test_a_transfer_of_everything_is_repeated_although_the_balance_has_changed(self) -> None:
         net = self.network({"a": 1, "b": 1})
         line = "tx transfer of-a of-bob all --key a/key --dir a"
@@ -134,6 +136,8 @@ class Undecided(Scene):
         self.assert_has(self.program(line), id=first["id"], repeated=True)
         self.assertNotEqual(self.program(line)["id"], first["id"])
 
+
+class SlowSender(Scene):
     def test_a_slow_clock_does_not_stop_a_payment_under_a_reference(self) -> None:
         self.network({"a": 1})
         late = replace(self.program, env=dict(self.program.env))
