@@ -178,7 +178,8 @@ class TwoValidators(WithFees):
             self.wait_until_pending(key, 1)
             waiting.send_signal(signal.SIGINT)
             told = [json.loads(waiting.communicate(timeout=TIMEOUT_SECONDS)[0])]
-            told += [self.program(f"{line} --no-wait"), self.program(f"query tx {told[0]['id']} --node node0")]
+            told += [self.program(f"{line} --no-wait --again")]
+            told += [self.program(f"query tx {told[0]['id']} --node node0")]
             told += [fetch(f"{self.url}/v1/transactions/{told[0]['id']}?wait=0"), *self.wait_until_pending(key, 2)]
         self.assertEqual([answer.get("status") for answer in told], ["unknown"] + ["pending"] * 5)
         for answer in told:

@@ -140,7 +140,7 @@ class FirstMinutes(Scene):
             eventually("both nodes are ready", lambda: program("status node0 node1 --ready"))
             program(f"testnet {fault} node1")
             try:
-                _, sent = self.elsewhere.run("tx transfer dave bob 1 --timeout 1 --node node0 --dir ../testnet")
+                _, sent = self.elsewhere.run("tx transfer dave bob 1 --again --timeout 1 --node node0 --dir ../testnet")
                 self.assertIn(cause, sent["error"]["message"])
                 self.follow(self.elsewhere, sent["error"])
                 program("tx transfer bob dave 1")
