@@ -95,7 +95,7 @@ class WithUnit(Lists):
     def test_json_numbers_are_the_stored_integers(self):
         rows = [{"to": "bob", "amount": 51}, {"to": "carol", "amount": 7}]
         self.program.write("numbers.json", rows)
-        self.assertEqual(self.program("tx pay numbers.json --label numbers --dry-run")["total"], 58)
+        self.assertEqual(self.program("tx pay numbers.json --label numbers --dry-run")["summary"]["total"], 58)
         self.program.write("texts.json", [*rows, {"to": "dave", "amount": "50"}])
         self.assert_fails("tx pay texts.json --label texts --dry-run", 1, "invalid_file")
 

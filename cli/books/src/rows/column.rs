@@ -3,7 +3,7 @@
 use super::{
     Cell, Row, RowFile, RowPlace,
     amount::{self, AmountError},
-    currencies::{CURRENCY_COLUMNS, can_mean, code_of, split_currency},
+    currencies::{CURRENCY_COLUMNS, can_mean, code_of, is_currency, split_currency},
     invalid,
     other_readings::{OtherReadings, ReadAmount},
 };
@@ -32,8 +32,8 @@ pub struct AmountColumn<'a> {
     /// Whether an amount has decimals, or names its unit itself.
     shows_unit: bool,
     has_json_number: bool,
-    /// Whether an amount is no JSON number.
-    has_text: bool,
+    /// Whether an amount is no JSON number, or stands beside a currency in any cell.
+    may_be_in_unit: bool,
     /// Whether other cells may cast doubt on an amount.
     checks_other_cells: bool,
     other_readings: OtherReadings<'a>,
@@ -67,7 +67,7 @@ impl<'a> AmountColumn<'a> {
             common: None,
             shows_unit: false,
             has_json_number: false,
-            has_text: false,
+            may_be_in_unit: false,
             checks_other_cells: true,
             other_readings: OtherReadings::new(unit),
         })
@@ -126,7 +126,7 @@ impl<'a> AmountColumn<'a> {
         self.refuse_second_currency(row)?;
         self.shows_unit |= !(decimal.fraction.is_empty() && in_cell.is_empty());
         self.has_json_number |= row.is_json(name);
-        self.has_text |= !row.is_json(name);
+        self.may_be_in_unit = self.may_be_in_unit || !row.is_json(name) || self.has_currency(row);
         let amount = match (unit, self.unit) {
             (Some(unit), _) => {
                 decimal.exact(decimal.whole).map_err(wrong)?;
@@ -153,6 +153,13 @@ impl<'a> AmountColumn<'a> {
         };
         self.other_readings.add(row, &read);
         Ok(amount)
+    }
+
+    fn has_currency(&self, row: &Row<'_>) -> bool {
+        let is_own = |text| self.unit.is_some_and(|unit| can_mean(text, unit.symbol()));
+        row.cells.iter().any(|(_, cell)| {
+            matches!(cell, Cell::Text(text) if is_own(text.trim()) || is_currency(text.trim()))
+        })
     }
 
     fn unreadable(&self, row: &Row<'_>, why: AmountError) -> Error {
@@ -195,7 +202,7 @@ impl<'a> AmountColumn<'a> {
             )));
         };
         // Programs write JSON, in which a bare number is always the stored integer.
-        let is_json_integers = named.is_empty() && !self.has_text;
+        let is_json_integers = named.is_empty() && !self.may_be_in_unit;
         if self.shows_unit || unit.decimals() == 0 || is_json_integers {
             return Ok(None);
         }

@@ -29,7 +29,7 @@ class Statements(unittest.TestCase):
         cls.rich = tintype.SecretKey.create()
         with tempfile.TemporaryDirectory() as folder:
             file = Path(folder, "accounts.csv")
-            file.write_text(f"address,balance\n{cls.rich.address},{2 * LARGE}\n")
+            file.write_text(f"address,balance\n{cls.rich.address_bech32},{2 * LARGE}\n")
             cls.net = Testnet("--validators", "1", "--accounts-file", file)
         cls.addClassCleanup(cls.net.stop)
         cls.net.run("tx", "fees", "--per-kib", "100", "--per-million-fuel", "1000", "--collector", "dave")
