@@ -9,7 +9,7 @@ from typing import Any
 from harness.fixtures import set_clock
 from harness.program import eventually, fetch
 from harness.proxy import proxy
-from harness.scene import ACCOUNTS, Network, Scene
+from harness.scene import ACCOUNTS, PAYEE, Network, Scene
 from test_values import echo
 
 from tintype import call, deploy
@@ -135,6 +135,19 @@ class WholeBalance(Scene):
             self.assertNotIn(code, (0, 3), first)
         self.assert_has(self.program(line), id=first["id"], repeated=True)
         self.assertNotEqual(self.program(line)["id"], first["id"])
+
+
+class WithoutFolder(Scene):
+    def test_a_command_without_a_folder_notes_its_payment_among_the_users_files(self) -> None:
+        net = self.network({"a": 1, "b": 1})
+        user = replace(self.program, env=self.program.env | {"XDG_STATE_HOME": str(self.program.folder / "state")})
+        line = f"tx transfer payer {PAYEE} 7 --new-address --key a/key --dir missing --node {self.program.url('a')}"
+        with net.paused("b"):
+            code, first = user.run(f"{line} --timeout 1")
+            self.assertNotIn(code, (0, 3), first)
+        self.assert_has(user(line), id=first["id"], repeated=True, verified=False)
+        self.assertEqual(self.paid("a"), 7)
+        self.assertFalse((self.program.folder / "missing").exists())
 
 
 class SlowSender(Scene):

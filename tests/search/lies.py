@@ -155,7 +155,7 @@ ABOUT_A_FAILURE = {
     "called committed by 0.1.7": Lie(edited(as_committed), is_old=True),
 }
 
-# The node keeps the payment to itself for now.
+# The node withholds the payment until it is released.
 ABOUT_A_WITHHELD_ONE = {
     f"{name} for a withheld payment": Lie(ABOUT_THE_NONCE[name], nothing, passes_on=False)
     for name in ("stale_nonce with a false replaced_by", "expired")
