@@ -2,7 +2,7 @@
 // that all clients share are in tests/search.
 
 import assert from 'node:assert/strict';
-import { randomBytes } from 'node:crypto';
+import { generateKeyPairSync, randomBytes } from 'node:crypto';
 import { after, before, test } from 'node:test';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
@@ -140,7 +140,9 @@ test('unknown hex is refused before it is signed, wherever something is given aw
   await sender.send(pay(hex), { newAddress: true });
   await sender.send(pay(hex));
   await sender.send(pay(parseAddress(formatAddress(unknownHex()))));
-  await sender.send({ kind: 'replace_key', public_key: formatPublicKey(unknownHex()) });
+  // Half of all random bytes are no public key, and the ledger refuses those.
+  const { x } = generateKeyPairSync('ed25519').publicKey.export({ format: 'jwk' });
+  await sender.send({ kind: 'replace_key', public_key: formatPublicKey(Buffer.from(x, 'base64url').toString('hex')) });
 });
 
 test('a typo is found among hundreds of recipients, with few requests', async (t) => {
