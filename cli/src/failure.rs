@@ -136,6 +136,7 @@ impl From<client::Error> for Failure {
     fn from(error: client::Error) -> Self {
         let exit = match error.kind {
             ErrorKind::Failed if error.code == error::USAGE_CODE => Exit::Usage,
+            ErrorKind::Failed if error.code == client::PLAIN_HTTP_CODE => Exit::Usage,
             ErrorKind::Failed => Exit::Failed,
             ErrorKind::Refused => Exit::Refused,
             ErrorKind::NotVerified => Exit::Disagreement,

@@ -2,7 +2,7 @@
 //! repeats none, goes on after a restore, and notices when the chain goes back. It trusts the nodes.
 
 use crate::{
-    BAD_CERTIFICATE_CODE, Client, ErrorKind, Result, SeenBlock, WENT_BACK_CODE,
+    BAD_CERTIFICATE_CODE, Client, ErrorKind, PLAIN_HTTP_CODE, Result, SeenBlock, WENT_BACK_CODE,
     lag_watch::LagWatch, paths,
 };
 use api_types::{Alarm, Event, EventPosition, MovementsById, Receipt, Status};
@@ -199,7 +199,11 @@ impl Follower {
                     Err(error) if error.kind == ErrorKind::Failed && !self.knows_chain() => {
                         refusals.push(error);
                     }
-                    Err(error) if error.code == BAD_CERTIFICATE_CODE => refusals.push(error),
+                    Err(error)
+                        if matches!(&*error.code, BAD_CERTIFICATE_CODE | PLAIN_HTTP_CODE) =>
+                    {
+                        refusals.push(error)
+                    }
                     _ => {}
                 }
             }

@@ -49,7 +49,7 @@ pub use follower::Follower;
 pub use history::get_history;
 pub use http::{
     BAD_CERTIFICATE_CODE, CATCH_UP_TIMEOUT, CaFile, Client, Credentials, DEFAULT_MAX_AGE, Lookup,
-    Readiness, SeenBlock, WENT_BACK_CODE,
+    PLAIN_HTTP_CODE, Readiness, SeenBlock, WENT_BACK_CODE, allow_http_in_process,
 };
 pub use inclusion::{AnswerWithProof, proven_receipt};
 pub use joined_history::{JoinedHistory, MissingHeights, get_joined_history, get_program_history};

@@ -90,6 +90,10 @@ pub struct Cli {
     #[arg(long, global = true, env = "TINTYPE_CA_FILE", value_name = "FILE", hide_env_values = true, help_heading = GLOBAL_OPTIONS)]
     pub ca_file: Option<OsString>,
 
+    /// Send tokens and passwords over http:// to other hosts, where anybody on the network can read them; or set TINTYPE_ALLOW_HTTP=1
+    #[arg(long, global = true, help_heading = GLOBAL_OPTIONS)]
+    pub allow_http: bool,
+
     /// Memory for a state that the command loads, such as 2GiB; the rest goes to TMPDIR or /var/tmp [default: half of the machine's]
     #[arg(long, global = true, value_name = "SIZE", allow_negative_numbers = true, help_heading = GLOBAL_OPTIONS)]
     pub state_memory: Option<MemorySize>,
@@ -169,10 +173,22 @@ impl Cli {
         if let Some(file) = self.passphrase_file.as_ref().filter(|f| !f.is_empty()) {
             crate::names::passphrase::use_file(file.as_ref());
         }
+        if self.allow_http {
+            client::allow_http_in_process();
+        }
         let given = [self.command.named_nodes(), &self.node].concat();
+        // A token in the environment must not stop the work on local files.
+        let asks_nodes = !matches!(
+            self.command,
+            Command::Keys(_)
+                | Command::Init(_)
+                | Command::Genesis(_)
+                | Command::Completions(_)
+                | Command::Man(_)
+        );
         match self.command {
             Command::Node(_) | Command::Signer(_) | Command::Remote(_) => Ok(()),
-            _ => crate::nodes::credentials::apply(context.out, &context.dir, &given),
+            _ => crate::nodes::credentials::apply(context.out, &context.dir, &given, asks_nodes),
         }
     }
 

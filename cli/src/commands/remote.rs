@@ -10,9 +10,10 @@ use crate::{
         credentials,
         found::FoundNodes,
         local_nodes,
+        own_url::with_folder_token,
         pinning::{fetch_genesis, may_pin},
         remotes,
-        token_advice::with_token_help,
+        token_advice::{allow_http_option, with_token_help},
     },
     output::table::{or_dash, short, table},
     testnet::{Testnet, create::make_dir, lock::lock_testnet},
@@ -82,10 +83,7 @@ fn client_of(
         return Err(Failure::usage(format!("invalid URL {:?}", concealed(url)))
             .help("give a name and then a URL, as in `tintype remote add rome http://192.0.2.7:26001`"));
     }
-    let all = credentials::read(&context.dir)?;
-    for (url, stored) in &all {
-        stored.clone().set_for_process(url);
-    }
+    let all = credentials::load(&context.dir)?;
     let client = Client::new(name, url);
     let token = match (token_file, &client.credentials().token) {
         (Some(file), _) => Some(read_token(context, file)?),
@@ -96,7 +94,9 @@ fn client_of(
                 .all(|other| other.token.as_ref() != Some(token))
         }),
     };
-    Ok(client.with_token(token))
+    let client = client.with_token(token);
+    client.check_plain_http()?;
+    Ok(client)
 }
 
 fn add(context: &Context, client: &Client, chain_id: Option<ChainId>) -> Result {
@@ -176,7 +176,7 @@ fn replaces_chain(dir: &Path, new: &Remote) -> Result<bool> {
         && chain_of(dir)?.is_some_and(|old| Some(old) != new.chain_id))
 }
 
-/// Asks with the token, or else with the key of the folder's node.
+/// Asks with the token, or else as the folder's node.
 fn ask(dir: &Path, client: &Client) -> Result<StatusDocument> {
     let begun = Instant::now();
     loop {
@@ -184,6 +184,7 @@ fn ask(dir: &Path, client: &Client) -> Result<StatusDocument> {
         let asked = found
             .iter()
             .fold(client.clone(), |client, found| found.prove(client));
+        let asked = with_folder_token(dir, asked);
         let answer = asked
             .get_within(paths::STATUS, REMOTE_TIMEOUT)
             .map_err(Failure::from);
@@ -200,7 +201,7 @@ fn ask(dir: &Path, client: &Client) -> Result<StatusDocument> {
                     .find(|one| one.name == client.name())
                     .and_then(|one| one.listed.http);
                 return Err(match announced.filter(|url| url != client.url()) {
-                    Some(url) => failure.help(format!("give --token-file, or the URL that it has announced, which needs no token: {url}")),
+                    Some(url) => failure.help(format!("give --token-file{}, or the URL that it has announced, which needs no token: {url}", allow_http_option(client))),
                     None => with_token_help(failure, client),
                 });
             }

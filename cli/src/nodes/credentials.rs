@@ -41,6 +41,15 @@ pub fn read(dir: &Path) -> Result<BTreeMap<String, Credentials>> {
     })
 }
 
+/// Gives each client of this process what is stored for its URL, and returns all that is stored.
+pub fn load(dir: &Path) -> Result<BTreeMap<String, Credentials>> {
+    let all = read(dir)?;
+    for (url, credentials) in &all {
+        credentials.clone().stored().set_for_process(url);
+    }
+    Ok(all)
+}
+
 /// Stores what a URL needs. Empty credentials remove it.
 pub fn store(dir: &Path, url: &str, credentials: &Credentials) -> Result {
     let (path, mut all) = (file(dir), read(dir)?);
@@ -81,10 +90,14 @@ pub fn token_of_environment() -> Result<Option<String>> {
 /// Gives each client of this process the credentials of its URL. The token of the environment goes
 /// only to a node that is the only one: the one in `given`, or else a remote that is all
 /// the folder knows, and has none.
-pub fn apply(out: Output, dir: &Path, given: &[String]) -> Result {
-    let stored = read(dir)?;
-    for (url, credentials) in &stored {
-        credentials.clone().set_for_process(url);
+///
+/// # Errors
+/// `plain_http` if a secret would cross the network in clear.
+pub fn apply(out: Output, dir: &Path, given: &[String], asks_nodes: bool) -> Result {
+    let stored = load(dir)?;
+    // Commands that watch or retry would report the refusal as a node that does not answer.
+    for url in given.iter().filter(|text| is_node_address(text)) {
+        Client::new(url, url).check_plain_http()?;
     }
     let found = FoundNodes::read(dir);
     if let Some(found) = &found {
@@ -113,6 +126,9 @@ pub fn apply(out: Output, dir: &Path, given: &[String]) -> Result {
         out.note(&format!("warning: {TOKEN_VARIABLE} is not sent to an address that a node has announced; give --node the URL"));
     }
     if let Some(client) = url.map(|url| Client::new(url, url).with_token(Some(token))) {
+        if asks_nodes {
+            client.check_plain_http()?;
+        }
         client.credentials().clone().set_for_process(client.url());
     }
     Ok(())

@@ -110,7 +110,7 @@ impl FoundNodes {
 
     /// The node whose record has this URL, or the same port at another of its addresses.
     pub fn at(&self, url: &str) -> Option<&ListedNode> {
-        let socket = |url: &str| url.strip_prefix("http://")?.parse::<SocketAddr>().ok();
+        let socket = |url: &str| url.split_once("://")?.1.parse::<SocketAddr>().ok();
         let is_there = |node: &&ListedNode| {
             let own = node
                 .http

@@ -7,8 +7,8 @@
 //!
 //! # Trust
 //! Only the client of a node whose folder is here has that node's API token, and it sends to the
-//! address in the folder's `run.json`. No URL that a user types or stores gets that token, only its
-//! own [`credentials`].
+//! address in the folder's `run.json`. A typed URL gets that token only if it is that address
+//! (`own_url`). Any other URL gets only its own [`credentials`].
 
 pub mod agreement;
 mod choice;
@@ -20,6 +20,7 @@ pub(crate) mod fake_node;
 pub mod folder;
 pub mod found;
 pub mod others;
+pub(crate) mod own_url;
 pub(crate) mod peers;
 pub mod pinning;
 pub mod proofs;
@@ -253,7 +254,8 @@ impl Selection {
 
 fn resolve(dir: &Path, known: &[KnownNode], text: &str) -> Result<KnownNode> {
     if is_node_address(text) {
-        return Ok(KnownNode::Remote(Client::new(text, text)));
+        let client = own_url::with_folder_token(dir, Client::new(text, text));
+        return Ok(KnownNode::Remote(client));
     }
     let found = known.iter().find(|node| node.name() == text.trim());
     found.cloned().ok_or_else(|| {
@@ -361,7 +363,8 @@ fn names_chain(dir: &Path) -> bool {
 pub fn running_client(member: &Member) -> Option<Client> {
     let info = member.dir.running()?;
     let client = Client::new(&member.name, &info.http).without_proxy();
-    Some(client.with_token(member.dir.token()))
+    // The address is one of this host, even if it is not a loopback address.
+    Some(client.with_token(member.dir.token()).allow_http(true))
 }
 
 /// `localhost` and the address that a node listens on for all interfaces both mean this machine.

@@ -15,6 +15,15 @@ use std::path::Path;
 const NEW_TOKEN: &str = "\"${TOKEN_FILE:?}\"";
 const ADD_TOKEN: &str = "tintype token add NAME --scope send > FILE";
 
+/// What a suggested command needs to send a token to this node: ` --allow-http`, or nothing.
+pub fn allow_http_option(node: &Client) -> &'static str {
+    if node.is_plain_http() {
+        " --allow-http"
+    } else {
+        ""
+    }
+}
+
 /// The help for a remote that refuses its stored token, which `TINTYPE_TOKEN` does not replace.
 pub fn with_token_help(failure: Failure, remote: &Client) -> Failure {
     if failure.code != "unauthorized"
@@ -24,8 +33,9 @@ pub fn with_token_help(failure: Failure, remote: &Client) -> Failure {
         return failure;
     }
     let (name, url) = (quoted(remote.name()), quoted(remote.url()));
+    let allow = allow_http_option(remote);
     failure.help(format!(
-        "run `{ADD_TOKEN}` on the node's host, and then `tintype remote add {name} {url} --token-file FILE` here"
+        "run `{ADD_TOKEN}` on the node's host, and then `tintype remote add {name} {url} --token-file FILE{allow}` here"
     ))
 }
 
@@ -33,17 +43,26 @@ impl Advice {
     /// For a node on another host that answers, but refuses this host's token or key. `dir` is the
     /// folder that knows the node.
     pub(super) fn new_token(known: &KnownNode, name: &str, dir: &Path) -> Self {
+        let allow = known.client().map_or("", |node| allow_http_option(&node));
         let (command, then) = match known {
             KnownNode::Remote(client) if !is_node_address(client.name()) => {
                 let (name, url) = (quoted(client.name()), quoted(client.url()));
-                let options = format!("--token-file {NEW_TOKEN} --dir {}", quoted_path(dir));
+                let options = format!("--token-file {NEW_TOKEN}{allow} --dir {}", quoted_path(dir));
                 let command = format!("tintype remote add {name} {url} {options}");
-                (Some(command), "copy that file to this host")
+                (Some(command), "copy that file to this host".into())
             }
-            KnownNode::Remote(_) => (None, "set TINTYPE_TOKEN to that token on this host"),
+            KnownNode::Remote(_) if allow.is_empty() => {
+                (None, "set TINTYPE_TOKEN to that token on this host".into())
+            }
+            KnownNode::Remote(_) => (
+                None,
+                format!("set TINTYPE_TOKEN to that token on this host, and pass{allow}"),
+            ),
             _ => (
                 None,
-                "store that token here with `tintype remote add NAME URL --token-file FILE`",
+                format!(
+                    "store that token here with `tintype remote add NAME URL --token-file FILE{allow}`"
+                ),
             ),
         };
         let mut remedy = Remedy::from(RemedyKind::FixFiles);

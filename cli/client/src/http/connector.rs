@@ -24,6 +24,7 @@ pub(super) struct ConnectOptions {
     /// `None` stands for that of the process.
     pub ca_file: Option<CaFile>,
     pub ignores_proxies: bool,
+    pub allows_http: bool,
 }
 
 impl ConnectOptions {

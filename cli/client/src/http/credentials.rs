@@ -33,6 +33,8 @@ pub struct Credentials {
     /// Used if there is no token.
     #[serde(skip)]
     pub(super) node_key: Option<Arc<NodeKey>>,
+    #[serde(skip)]
+    pub(super) is_stored: bool,
 }
 
 /// What signs a [`KeyToken`] for each request.
@@ -61,6 +63,14 @@ impl PartialEq for NodeKey {
 impl Eq for NodeKey {}
 
 impl Credentials {
+    /// Marks the secrets that the user has stored for a URL. Whether they may travel over plain
+    /// HTTP was checked then. Another token or password for that URL is checked again.
+    #[must_use]
+    pub const fn stored(mut self) -> Self {
+        self.is_stored = true;
+        self
+    }
+
     /// Gives these to every later [`Client`] of the process with exactly this
     /// [URL](Client::url).
     pub fn set_for_process(self, url: &str) {
@@ -81,6 +91,7 @@ impl Credentials {
         let all = OF_PROCESS.lock().unwrap_or_else(PoisonError::into_inner);
         let known = all.get(url).cloned().unwrap_or_default();
         Self {
+            is_stored: known.is_stored && (login.is_none() || login == known.login),
             login: login.or(known.login),
             ..known
         }
@@ -107,6 +118,7 @@ impl Credentials {
 impl Client {
     /// Sets the token for this node. No other one gets it, not even after a redirect.
     pub fn with_token(mut self, token: Option<String>) -> Self {
+        self.credentials.is_stored &= token == self.credentials.token;
         self.credentials.token = token;
         self
     }

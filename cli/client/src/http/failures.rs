@@ -48,7 +48,7 @@ pub(super) fn unanswered(node: &str, proxy: Option<&Proxy>, error: &ureq::Error)
         }
         ureq::Error::Rustls(rustls::Error::InvalidMessage(_)) => {
             failed("unreachable", &"it does not answer with TLS")
-                .help("a node has no TLS of its own: use http://, or the URL of its proxy")
+                .help("set `tls_certificate` and `tls_key` under [http] in the node's tintype.toml, or use http:// or the URL of its proxy")
         }
         _ if proxy.is_some() => failed("unreachable", cause)
             .help("check the node and the proxy; NO_PROXY lists the hosts that need no proxy"),

@@ -8,6 +8,7 @@ mod head;
 mod newest_block;
 mod own_writes;
 mod paced;
+mod plain_http;
 mod proxy_variables;
 mod redirect;
 mod seen_block;
@@ -19,6 +20,7 @@ pub use credentials::Credentials;
 pub(crate) use head::CURRENT_AGE_MAX;
 pub use newest_block::DEFAULT_MAX_AGE;
 pub use own_writes::CATCH_UP_TIMEOUT;
+pub use plain_http::{PLAIN_HTTP_CODE, allow_http_in_process};
 pub use seen_block::{SeenBlock, WENT_BACK_CODE};
 
 use crate::{Error, ErrorKind, Result, node_address::base_url, paths};
@@ -93,7 +95,8 @@ pub(crate) enum PostFailure {
 ///
 /// For `https://` it trusts the authorities of the system and a [`CaFile`]. It obeys `HTTPS_PROXY`,
 /// `HTTP_PROXY`, `ALL_PROXY` and `NO_PROXY`, except for loopback addresses. Reads follow a redirect
-/// only if it stays on the host and keeps TLS; other requests follow none.
+/// only if it stays on the host and keeps TLS; other requests follow none. It sends no token and no
+/// password over `http://` to another host, unless you call [`Client::allow_http`].
 #[derive(Clone, Debug)]
 pub struct Client {
     name: String,
@@ -142,7 +145,7 @@ impl Client {
     pub(crate) fn for_url(&self, url: &str) -> Self {
         let options = ConnectOptions {
             ca_file: self.options.ca_file.clone(),
-            ignores_proxies: false,
+            ..ConnectOptions::default()
         };
         Self::with_options(url.to_owned(), base_url(url), options)
     }
@@ -288,6 +291,7 @@ impl Client {
     /// Sends a `GET`, and follows redirects. An answer without `patience` may last for ever, as long
     /// as it does not fall silent.
     fn open(&self, path: &str, patience: Option<Duration>) -> Result<Response<Body>> {
+        self.check_plain_http()?;
         let (mut agent, mut url) = (self.agent.clone()?, format!("{}{path}", self.url));
         let (mut redirects, mut is_repeated) = (0, false);
         loop {
@@ -365,6 +369,7 @@ impl Client {
         body: std::result::Result<SendBody<'_>, ureq::Error>,
         limit: Duration,
     ) -> std::result::Result<(u16, Vec<u8>), PostFailure> {
+        self.check_plain_http().map_err(PostFailure::NotSent)?;
         let agent = self.agent.clone().map_err(PostFailure::NotSent)?;
         let url = format!("{}{path}", self.url);
         let request = self.credentials.add_to(agent.post(&url));
@@ -486,7 +491,17 @@ impl Client {
             500..=599 => ErrorKind::Failed,
             _ => ErrorKind::Refused,
         };
-        let error = Error::new(kind, error.code, error.message).help(error.help);
+        let help = match &*error.code {
+            "tls_required" => format!("use {}", self.url.replacen("http://", "https://", 1)),
+            "unauthorized" if self.refuses_secrets() => {
+                format!(
+                    "{}; over http://, a token also needs --allow-http",
+                    error.help
+                )
+            }
+            _ => error.help,
+        };
+        let error = Error::new(kind, error.code, error.message).help(help);
         error.with_further_fields(body)
     }
 

@@ -34,10 +34,10 @@ pub(super) fn nonce_after(
         return Ok(next);
     };
     let on_its_way = || {
-        let node = nodes
-            .node()
-            .for_url(&last.node)
-            .with_deadline(nodes.deadline);
+        // A known node has its token.
+        let known = nodes.all.iter().find(|node| node.url() == last.node);
+        let node = known.map_or_else(|| nodes.node().for_url(&last.node), Clone::clone);
+        let node = node.with_deadline(nodes.deadline);
         let path = paths::transaction(&last.id);
         let answer = node.get_within::<TransactionAnswer>(&path, SPREAD_TIMEOUT);
         answer.is_ok_and(|a| a.status != TransactionStatusKind::Unknown && !a.is_rejected())
