@@ -12,7 +12,10 @@ use crate::{
         remedies::NodePlace,
     },
     output::version,
-    setup::claim::{claim_folder, fault_of, spawn, unexplained},
+    setup::{
+        claim::{claim_folder, fault_of, spawn, unexplained},
+        settings::BackfillArgs,
+    },
     testnet::lock,
     thread_limit,
 };
@@ -38,9 +41,8 @@ pub struct NodeArgs {
     pub protocol_max: Option<u32>,
     #[command(flatten)]
     pub once: OnceArgs,
-    /// Download the blocks before this node's first one in the background; same as `backfill = true` under `[sync]` in tintype.toml
-    #[arg(long)]
-    pub backfill: bool,
+    #[command(flatten)]
+    pub backfill: BackfillArgs,
     /// Trust this block: verify snapshots with it, and stop if this node has another block at that height. Get the hash from a source you
     /// trust
     #[arg(long, value_name = "HEIGHT:HASH")]
@@ -110,7 +112,6 @@ fn run_node(dir: &NodeDir, args: &NodeArgs) -> Checked<()> {
     }
     log::start(dir).map_err(|failure| fault(Kind::BadFile, failure))?;
     claim_folder(dir, &args.once)?;
-    let backfill = args.backfill;
     let trust = args.trust;
     let config_file = dir.config_file();
     let bad_file = |error| fault(Kind::BadFile, error);
@@ -120,7 +121,7 @@ fn run_node(dir: &NodeDir, args: &NodeArgs) -> Checked<()> {
     let change = |config: &mut ::node::config::Config| {
         config.software.version = version::with_commit();
         config.software.chain_protocol = args.protocol_max.unwrap_or(ledger::protocol::NEWEST);
-        config.sync.backfill |= backfill;
+        config.sync.backfill = args.backfill.over(config.sync.backfill);
         config.sync.trust = trust.or(config.sync.trust);
         config.sync.spaces.extend(args.space.iter().cloned());
     };

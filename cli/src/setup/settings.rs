@@ -49,13 +49,29 @@ pub struct SettingsArgs {
     /// Format of the node's log [default: text]
     #[arg(long, value_name = "FORMAT", ignore_case = true, value_parser = PossibleValuesParser::new(["text", "json"]).map(|text| log_format(&text)))]
     log_format: Option<LogFormat>,
-    /// Let the node download the blocks before its snapshot in the background, up to --keep-bytes and --keep-blocks, as a sentry should
-    #[arg(long)]
-    backfill: bool,
+    #[command(flatten)]
+    backfill: BackfillArgs,
     #[command(flatten)]
     keep: KeepArgs,
     #[command(flatten)]
     pub memory: MemoryArgs,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Args)]
+pub struct BackfillArgs {
+    /// Download the blocks before the node's first one in the background, up to its limits. This is the default, unless tintype.toml has `backfill = false`
+    #[arg(long, overrides_with = "no_backfill")]
+    backfill: bool,
+    /// Do not download older blocks; same as `backfill = false` under `[sync]` in tintype.toml
+    #[arg(long)]
+    no_backfill: bool,
+}
+
+impl BackfillArgs {
+    /// The setting `sync.backfill` with these options.
+    pub const fn over(self, setting: bool) -> bool {
+        self.backfill || setting && !self.no_backfill
+    }
 }
 
 /// The configuration of a node on a host of its own, before any option.
@@ -105,7 +121,7 @@ impl SettingsArgs {
             config.p2p.listen.push(DEFAULT_LISTEN_IPV6.into());
         }
         config.p2p.discovery &= !self.no_discovery;
-        config.sync.backfill |= self.backfill;
+        config.sync.backfill = self.backfill.over(config.sync.backfill);
         config.http.address = self.http.unwrap_or(config.http.address);
         config.log_format = self.log_format.unwrap_or(config.log_format);
         let keep = self.keep.retention(out);

@@ -282,11 +282,13 @@ impl Default for Snapshots {
 }
 
 /// The section `[sync]`: how a node catches up with the chain.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Sync {
     pub mode: SyncMode,
-    /// Whether to fetch the blocks before the node's first one in the background.
+    /// Whether to fetch the blocks before the node's first one in the background. A follower of
+    /// spaces keeps no blocks, and ignores this.
+    #[serde(skip_serializing_if = "Clone::clone")]
     pub backfill: bool,
     /// A trusted block as `HEIGHT:HASH`. A snapshot is then verified with the validators of this block instead of those of the genesis.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -294,6 +296,17 @@ pub struct Sync {
     /// Sync only these spaces, updated at each snapshot. Empty to follow the whole chain.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub spaces: Vec<String>,
+}
+
+impl Default for Sync {
+    fn default() -> Self {
+        Self {
+            mode: SyncMode::default(),
+            backfill: true,
+            trust: None,
+            spaces: Vec::new(),
+        }
+    }
 }
 
 impl Config {
@@ -418,10 +431,6 @@ impl Config {
         if let Some(bad) = spaces.iter().find(|name| !fits(name)) {
             let value = format!("a name of {} bytes", bad.len());
             return wrong("sync.spaces", value, "names of 1 to 64 bytes");
-        }
-        if self.sync.backfill && !spaces.is_empty() {
-            let wanted = "false on a node that follows only some spaces: it keeps no blocks";
-            return wrong("sync.backfill", "true".into(), wanted);
         }
         let of_signer = || self.signer.as_ref()?.wrong_value();
         let of_network = self.p2p.wrong_value().or_else(of_signer);
