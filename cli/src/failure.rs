@@ -216,6 +216,8 @@ impl From<node::config::ConfigError> for Failure {
             E::KeyLocked { .. } => Self::failed("key_locked", message),
             E::DeviceAway { .. } => Self::failed("key_locked", message)
                 .help("connect the device, or check the key's URI"),
+            E::Tls { .. } => Self::failed("config_malformed", message)
+                .help("check `tls_certificate` and `tls_key` under [http] in tintype.toml"),
             E::Genesis { .. } => Self::failed("genesis_malformed", message),
             E::Malformed { .. } | E::Value { .. } => Self::failed("config_malformed", message)
                 .help("fix the file; `tintype init` creates a valid one for comparison"),

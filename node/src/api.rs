@@ -1,6 +1,6 @@
 //! The HTTP API of `tintype-node-api`, with the explorer's files that `build.rs` collects.
 
-pub use node_api::{ApiConfig, types};
+pub use node_api::{ApiConfig, ServerCertificate, types};
 use node_api::{ExplorerFiles, handle::Handle};
 use std::io;
 use tokio::net::TcpListener;

@@ -36,7 +36,10 @@ pub fn run(context: &Context, args: &InitArgs) -> Result {
         true => dir.config()?,
         false => host_config(&name),
     };
-    let config = args.settings.over(config, context.out)?;
+    let config = match saved {
+        Some(_) => args.settings.over_returning(config, context.out)?,
+        None => args.settings.over(config, context.out)?,
+    };
     let genesis = args.genesis.as_deref().map(read_genesis).transpose()?;
     let has_genesis = dir.genesis_file().exists();
     if let Some(given) = genesis.as_ref().filter(|_| has_genesis)

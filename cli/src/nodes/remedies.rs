@@ -262,6 +262,15 @@ impl NodePlace {
         let mut command = format!("tintype join \"$LINE\" --key {old}/key --dir {new}");
         command += &format!(" --name {}", quoted(&config.name));
         command += &format!(" --http {}", quoted(&config.http.address.to_string()));
+        if let Some(tls) = config.http.tls_files(&dir.path().canonicalize().ok()?) {
+            command += &format!(" --tls-certificate {}", quoted_path(&tls.certificate));
+            command += &format!(" --tls-key {}", quoted_path(&tls.key));
+        }
+        if config.http.require_token {
+            command += " --require-token";
+        } else if !config.http.address.ip().is_loopback() {
+            command += " --no-require-token";
+        }
         for address in &config.p2p.listen {
             command += &format!(" --listen {}", quoted(address));
         }

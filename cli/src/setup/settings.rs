@@ -11,12 +11,13 @@ use clap::{
 };
 use node::{
     Multiaddr,
-    config::{Config, ConfigError, LogFormat},
+    api::ServerCertificate,
+    config::{Config, ConfigError, LogFormat, TlsFiles},
     directory::{HostAddresses, IpVersion},
 };
 use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr},
-    path::Path,
+    path::{Path, PathBuf},
 };
 
 const DEFAULT_LISTEN: &str = "/ip4/0.0.0.0/tcp/26000";
@@ -40,6 +41,18 @@ pub struct SettingsArgs {
     /// Address of the HTTP API; 0.0.0.0:26001 opens it to other hosts [default: 127.0.0.1:26001]
     #[arg(long, value_name = "IP:PORT")]
     http: Option<SocketAddr>,
+    /// Serve the HTTP API over TLS with this PEM certificate. The node notices when the file is renewed
+    #[arg(long, value_name = "FILE", requires = "tls_key", value_parser = parse_absolute)]
+    tls_certificate: Option<PathBuf>,
+    /// PEM file with the private key of --tls-certificate
+    #[arg(long, value_name = "FILE", requires = "tls_certificate", value_parser = parse_absolute)]
+    tls_key: Option<PathBuf>,
+    /// Require tokens for the HTTP API even on an open chain [default: with a saved key, if the API is open to other hosts]
+    #[arg(long, overrides_with = "no_require_token")]
+    require_token: bool,
+    /// Serve the API of an open chain without tokens. A private chain always requires them
+    #[arg(long)]
+    no_require_token: bool,
     /// Host name that clients or a proxy use to reach the HTTP API (repeatable)
     #[arg(long, value_name = "NAME")]
     allowed_host: Vec<String>,
@@ -123,6 +136,15 @@ impl SettingsArgs {
         config.p2p.discovery &= !self.no_discovery;
         config.sync.backfill = self.backfill.over(config.sync.backfill);
         config.http.address = self.http.unwrap_or(config.http.address);
+        config.http.require_token =
+            (config.http.require_token || self.require_token) && !self.no_require_token;
+        if let Some((certificate, key)) = self.tls_certificate.clone().zip(self.tls_key.clone()) {
+            config.http.tls_certificate = Some(certificate.clone());
+            config.http.tls_key = Some(key.clone());
+            ServerCertificate::open(TlsFiles { certificate, key }).map_err(|error| {
+                Failure::usage(error.to_string()).help("check --tls-certificate and --tls-key")
+            })?;
+        }
         config.log_format = self.log_format.unwrap_or(config.log_format);
         let keep = self.keep.retention(out);
         let ledger = &mut config.ledger;
@@ -131,6 +153,30 @@ impl SettingsArgs {
         config.state = self.memory.over(config.state);
         let checked = config.check(Path::new("tintype.toml"));
         checked.map(|()| config).map_err(option_failure)
+    }
+
+    /// Like [`Self::over`], for a node that returns with its saved key.
+    pub fn over_returning(&self, earlier: Config, out: Output) -> Result<Config> {
+        let was_local = earlier.http.address.ip().is_loopback();
+        let mut config = self.over(earlier, out)?;
+        if was_local {
+            self.close_public_api(&mut config, out);
+        }
+        Ok(config)
+    }
+
+    /// Nobody knows whether a node that has lost its settings required tokens, so an API that other
+    /// hosts reach requires them. Validators and members keep their access.
+    pub fn close_public_api(&self, config: &mut Config, out: Output) {
+        let http = &mut config.http;
+        if http.address.ip().is_loopback() || http.require_token || self.no_require_token {
+            return;
+        }
+        (http.require_token, http.admit_members) = (true, true);
+        out.note(
+            "The API requires tokens: create them with `tintype token add`. To open the API of an \
+             open chain to everybody, delete `require_token` in tintype.toml.",
+        );
     }
 }
 
@@ -167,6 +213,11 @@ fn parse_peer(text: &str) -> std::result::Result<String, String> {
             "it is not a multiaddress such as /ip4/192.0.2.7/tcp/26000: {error}"
         )),
     }
+}
+
+/// A node finds the file whatever its current folder is. Links stay, because a renewal replaces them.
+fn parse_absolute(text: &str) -> std::io::Result<PathBuf> {
+    std::path::absolute(text)
 }
 
 fn parse_listen(text: &str) -> std::result::Result<String, String> {

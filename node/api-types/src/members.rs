@@ -47,7 +47,8 @@ pub struct ConnectedPeer {
     /// The key of the peer's node.
     #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub public_key: PublicKey,
-    /// The other end of the connection, as a multiaddress.
+    /// The other end of the connection, as a multiaddress. Empty without a token, unless both this
+    /// address and the API are on loopback.
     pub address: String,
     /// Whether this node has dialled the peer.
     pub outbound: bool,

@@ -24,7 +24,7 @@ pub struct ListedNode {
     /// The validator that the node is, or stands for with a signer.
     #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub validator: Option<PublicKey>,
-    /// The multiaddresses at which it accepts peers.
+    /// The multiaddresses at which it accepts peers. Off loopback, these and `http` need a token.
     pub p2p: Vec<String>,
     /// The URL of its API. Null if that is unknown, or only for its own host.
     pub http: Option<String>,

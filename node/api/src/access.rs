@@ -1,8 +1,8 @@
 //! Decides which requests need a token, and checks it before any handler runs.
 //!
 //! Changing the node always needs one. Everything else does if the operator says so, or if the
-//! chain is private and the request may come from another host. A path that is not listed here as
-//! open is closed, so a new route cannot be forgotten.
+//! chain is private: a request on loopback may have come through a proxy. A path that is not listed
+//! here as open is closed, so a new route cannot be forgotten.
 //!
 //! Validators and members sign a [`KeyToken`] instead. It has the scope `send`.
 
@@ -10,6 +10,7 @@ use super::{
     Api,
     error::ApiError,
     guard::OtherOrigin,
+    tls::LacksTls,
     types::{KeyToken, paths},
 };
 use axum::{
@@ -32,8 +33,6 @@ use std::{
 
 /// Carries the token if `Authorization` has the password of a proxy.
 const TOKEN_HEADER: &str = "tintype-token";
-/// Any of these shows that a proxy has passed the request on.
-const PROXY_HEADERS: [&str; 4] = ["x-forwarded-for", "forwarded", "x-real-ip", "via"];
 /// How soon a revoked token loses its open streams.
 const RECHECK_EVERY: Duration = Duration::from_millis(500);
 /// How far the time in a key token may be from this node's. Who overhears one can use it that long.
@@ -77,7 +76,6 @@ struct Caller {
     key: Option<(KeyToken, TimestampMs)>,
     /// Also true if the key token is not valid on this chain.
     claims_key: bool,
-    is_proxied: bool,
     is_other_origin: bool,
 }
 
@@ -91,7 +89,6 @@ impl Caller {
             token: token.map(hash_token),
             key: key(),
             claims_key: token.is_some_and(KeyToken::resembles),
-            is_proxied: PROXY_HEADERS.iter().any(|name| headers.contains_key(*name)),
             is_other_origin: request.extensions().get::<OtherOrigin>().is_some(),
         }
     }
@@ -118,9 +115,7 @@ impl Caller {
                 "give the page a token with the scope read or send",
             ));
         }
-        let is_remote = !api.loopback || self.is_proxied;
-        let is_closed = api.config.require_token || is_remote && api.node.is_private();
-        if scope >= Some(needed) || !is_closed && needed < TokenScope::Admin {
+        if scope >= Some(needed) || !api.is_closed() && needed < TokenScope::Admin {
             return Ok(());
         }
         let help = format!(
@@ -223,8 +218,19 @@ fn is_open(path: &str) -> bool {
         || path.starts_with("/client/")
 }
 
-pub(super) async fn check_token(State(api): State<Api>, request: Request, next: Next) -> Response {
+/// Marks a request with a valid token or key, whether or not it needs one.
+#[derive(Clone, Copy)]
+pub(super) struct Authenticated;
+
+pub(super) async fn check_token(
+    State(api): State<Api>,
+    mut request: Request,
+    next: Next,
+) -> Response {
     let caller = Caller::of(&request, &api);
+    if caller.scope(&api).is_some() {
+        request.extensions_mut().insert(Authenticated);
+    }
     let path = request.uri().path();
     let needed = match *request.method() {
         Method::POST if path == paths::SNAPSHOTS => TokenScope::Admin,
@@ -232,6 +238,11 @@ pub(super) async fn check_token(State(api): State<Api>, request: Request, next: 
         _ => TokenScope::Send,
     };
     let is_probe = matches!(path, "/ready" | "/caught-up");
+    if request.extensions().get::<LacksTls>().is_some() && !is_probe && path != "/health" {
+        let message = "this node accepts requests from other hosts only over TLS";
+        let help = "write https:// instead of http://, with the same port";
+        return ApiError::new(StatusCode::FORBIDDEN, "tls_required", message, help).into_response();
+    }
     if is_open(path) {
         return next.run(request).await;
     }

@@ -112,7 +112,7 @@ async fn page_with_news(api: &Api, page: &[u8]) -> String {
     let status = api.read(|node| Ok(node.status())).await;
     let news = match status {
         // A browser sends no token for the page.
-        _ if api.config.require_token || api.node.is_private() => CONNECTING,
+        _ if api.is_closed() => CONNECTING,
         Ok(status) if status.stands_still_seconds.is_some() => "The chain is stalled.",
         Ok(status) if status.ready && is_recent(status.block_time) => "The chain is running.",
         _ => CONNECTING,
@@ -142,7 +142,10 @@ fn content_policy(api: &Api) -> String {
     let listed = &api.config.testnet;
     let mut sources = vec!["'self'".to_owned()];
     sources.extend(listed.is_testnet().then(|| "http://127.0.0.1:*".to_owned()));
-    sources.extend(listed.remote_origins().iter().map(|origin| source(origin)));
+    // Anybody can load the page, and so read its policy.
+    let hides_hosts = api.config.hides_remotes || api.is_closed();
+    let remotes = listed.remote_origins();
+    sources.extend(remotes.iter().map(|origin| source(origin, hides_hosts)));
     sources.sort();
     sources.dedup();
     let sources = sources.join(" ");
@@ -154,10 +157,10 @@ fn content_policy(api: &Api) -> String {
 }
 
 /// An origin as a policy can name it. Its grammar has no IPv6 addresses and no underscores, so for
-/// such hosts it names only the scheme and the port.
-fn source(origin: &str) -> String {
+/// such hosts, and for hidden ones, it names only the scheme and the port.
+fn source(origin: &str, hides_host: bool) -> String {
     match origin.split_once("://") {
-        Some((scheme, host)) if host.contains(['[', '_']) => {
+        Some((scheme, host)) if hides_host || host.contains(['[', '_']) => {
             let port = host.rsplit_once(':').filter(|_| !host.ends_with(']'));
             let port = port.map(|(_, port)| format!(":{port}")).unwrap_or_default();
             format!("{scheme}://*{port}")

@@ -58,6 +58,8 @@ pub(super) struct Call {
     pub api: Api,
     pub uri: Uri,
     pub path: Result<Path, ApiError>,
+    /// Whether the request has a valid token, or is signed by a validator or a member.
+    pub is_authenticated: bool,
 }
 
 impl Call {

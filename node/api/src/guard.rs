@@ -286,8 +286,9 @@ fn is_own_host(api: &Api, name: &str) -> bool {
 }
 
 fn is_listed(api: &Api, name: &str) -> bool {
-    let hosts = &api.config.allowed_hosts;
+    let (hosts, tls) = (&api.config.allowed_hosts, api.config.tls.as_ref());
     hosts.iter().any(|host| host.eq_ignore_ascii_case(name))
+        || tls.is_some_and(|certificate| certificate.is_valid_for(name))
 }
 
 /// Limits the number of concurrent requests and the time of each.

@@ -9,8 +9,8 @@
 //! # Trust
 //! Every request may be hostile. A web page in a browser on this machine can send requests to a loopback address, and with DNS rebinding it
 //! can look like a page of the node itself. So `guard` checks `Host` and `Origin` before anything else. Then `access` checks the
-//! token, which an open chain needs only for requests that change the node. A client need not trust the
-//! node either: with `?proof=true` an answer carries its proof and the certified header that the proof leads to.
+//! token, which an open chain needs only to change the node and to see its peers' addresses. A client need not
+//! trust the node either: with `?proof=true` an answer carries its proof and the certified header that the proof leads to.
 //!
 //! # Bounds
 //! Connections, requests in progress, memory for bodies, time, header size, waiting clients and event streams each have a named limit in
@@ -57,12 +57,14 @@ mod submit;
 pub mod tasks;
 #[cfg(test)]
 mod tests;
+mod tls;
 mod transactions;
 mod upgrade;
 pub use api_types as types;
 
 pub use explorer::ExplorerFiles;
 pub use server::serve;
+pub use tls::ServerCertificate;
 
 use error::ApiError;
 use handle::{Backend, Handle, NodeView};
@@ -77,7 +79,7 @@ pub struct ApiConfig {
     pub token: Option<String>,
     /// The file with the hashes of further tokens. It is read again whenever it changes.
     pub tokens_file: Option<std::path::PathBuf>,
-    /// Whether every request about the chain needs a token. A private chain may need one anyway.
+    /// Whether every request about the chain needs a token. A private chain always needs one.
     pub require_token: bool,
     /// Whether key tokens count in spite of `require_token`.
     pub admit_members: bool,
@@ -89,6 +91,10 @@ pub struct ApiConfig {
     pub allow_origins: Vec<String>,
     /// The nodes of a testnet, whose pages can use the API, too.
     pub testnet: Arc<TestnetNodes>,
+    /// Whether the URLs of the node's remotes need a token, as on a sentry.
+    pub hides_remotes: bool,
+    /// With a certificate, other hosts must use TLS.
+    pub tls: Option<Arc<ServerCertificate>>,
 }
 
 impl fmt::Debug for ApiConfig {
@@ -102,7 +108,7 @@ impl fmt::Debug for ApiConfig {
             .field("allowed_hosts", &self.allowed_hosts)
             .field("allow_origins", &self.allow_origins)
             .field("testnet", &self.testnet)
-            .finish()
+            .finish_non_exhaustive()
     }
 }
 
@@ -140,6 +146,11 @@ impl Api {
             explorer: Arc::new(explorer::Explorer::new(explorer)),
             closing,
         }
+    }
+
+    /// Whether reading and submitting need a token.
+    fn is_closed(&self) -> bool {
+        self.config.require_token || self.node.is_private()
     }
 
     /// Makes an answer from one view of the chain. `read` may run again with a newer view.

@@ -130,6 +130,7 @@ pub(super) fn outages(node: &dyn NodeView, call: &Call) -> ApiResult<types::Outa
 pub(super) fn network(node: &dyn NodeView, call: &Call) -> ApiResult<types::ExtendedNetwork> {
     let NoQuery {} = call.query()?;
     let mut nodes = call.api.config.testnet.nodes().to_vec();
+    nodes.retain(|other| !call.api.config.hides_remotes || may_see(call, &other.http));
     for other in &mut nodes {
         other.address = other.public_key.map(|key| key.address());
         other.connected = other
@@ -146,7 +147,21 @@ pub(super) fn network(node: &dyn NodeView, call: &Call) -> ApiResult<types::Exte
 ))]
 pub(super) fn peers(node: &dyn NodeView, call: &Call) -> ApiResult<types::Peers> {
     let NoQuery {} = call.query()?;
-    Ok(Json(node.peers()))
+    let mut document = node.peers();
+    for peer in &mut document.peers {
+        if !may_see(call, &peer.address) {
+            peer.address.clear();
+        }
+    }
+    Ok(Json(document))
+}
+
+/// Whether the caller may see another node's multiaddress or URL. It needs a token unless both
+/// that address and the API are on loopback, as in a testnet. An API on loopback may have a proxy.
+fn may_see(call: &Call, address: &str) -> bool {
+    const LOOPBACK: [&str; 4] = ["/ip4/127.", "/ip6/::1/", "http://127.", "http://[::1]"];
+    call.is_authenticated
+        || call.api.loopback && LOOPBACK.iter().any(|start| address.starts_with(start))
 }
 
 #[utoipa::path(get, path = types::paths::NODES, tag = "node", summary = "List the validators and members with their addresses", responses(
@@ -156,6 +171,8 @@ pub(super) fn nodes(node: &dyn NodeView, call: &Call) -> ApiResult<types::Nodes>
     let NoQuery {} = call.query()?;
     let mut document = node.nodes();
     for other in &mut document.nodes {
+        other.p2p.retain(|address| may_see(call, address));
+        other.http.take_if(|url| !may_see(call, url));
         let age = other
             .validator
             .and_then(|key| node.backend().last_vote_age(&key));

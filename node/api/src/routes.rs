@@ -1,7 +1,9 @@
 //! The routes of the API, and the OpenAPI document that describes them.
 
 use super::{
-    Api, blocks, encoded,
+    Api,
+    access::Authenticated,
+    blocks, encoded,
     error::ApiError,
     events, explorer,
     extract::{Call, Path},
@@ -100,11 +102,15 @@ fn read<T: IntoResponse + 'static>(handler: fn(&dyn NodeView, &Call) -> T) -> Me
 /// Axum compiles a stack of services for each type of handler, so all readers share this one.
 fn route_reader(reader: Reader) -> MethodRouter<Api> {
     get(
-        |State(api): State<Api>, uri: Uri, path: Result<Path, ApiError>| async move {
+        |State(api): State<Api>,
+         uri: Uri,
+         path: Result<Path, ApiError>,
+         token: Option<Extension<Authenticated>>| async move {
             let call = Call {
                 api: api.clone(),
                 uri,
                 path,
+                is_authenticated: token.is_some(),
             };
             api.read(move |node| Ok(reader(node, &call))).await
         },

@@ -5,6 +5,7 @@ use super::{
     guard::{STREAMS_MAX, streams_max},
     proxied, routes,
     slots::{Client, Connection, SlotPool, limit_address},
+    tls,
 };
 use crate::{handle::Handle, tasks};
 use hyper::{
@@ -32,6 +33,8 @@ const HEAD_BYTES_MAX: usize = 32 << 10;
 const HEADERS_MAX: usize = 64;
 /// Longest time until a connection has sent a complete head. It includes the pause after the previous request.
 const HEAD_TIME_MAX: Duration = Duration::from_secs(75);
+/// Longest time until a connection to a node with TLS has sent its first byte and made its handshake.
+const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(30);
 /// Longest time that open connections have to finish when the node stops.
 const GRACE: Duration = Duration::from_secs(5);
 /// Pause after a failed accept. The usual cause is a lack of file descriptors.
@@ -87,12 +90,13 @@ async fn accept_until(
 ) -> io::Result<()> {
     let address = listener.local_addr()?;
     let (close, closing) = watch::channel(false);
+    let certificate = config.tls.clone();
     let api = Api::new(
         handle,
         config,
         explorer,
         address.ip().is_loopback(),
-        closing,
+        closing.clone(),
     );
     let service = TowerToHyperService::new(routes::router(api));
     let http = bounded_http();
@@ -122,23 +126,35 @@ async fn accept_until(
         let requests = slot.requests().clone();
         let (service, control) = (service.clone(), Connection::default());
         let of_requests = control.clone();
-        let answer = service_fn(move |mut request: hyper::Request<hyper::body::Incoming>| {
-            let active = requests.begin();
-            let sender = Client {
-                address: limit_address(proxied::client_address(peer.ip(), request.headers())),
-                connection: of_requests.clone(),
+        let (http, certificate) = (http.clone(), certificate.clone());
+        let (watcher, mut closing) = (graceful.watcher(), closing.clone());
+        let connection = async move {
+            let handshake = tls::accept(stream, certificate.as_deref());
+            let (stream, lacks_tls) = tokio::select! {
+                accepted = tokio::time::timeout(HANDSHAKE_TIME_MAX, handshake) => accepted??,
+                _ = closing.changed() => return Ok(()),
             };
-            request.extensions_mut().insert(sender);
-            proxied::escape_key(request.uri_mut());
-            let answer = service.call(request);
-            async move {
-                let answer = answer.await;
-                drop(active);
-                answer
-            }
-        });
-        let connection = http.serve_connection(TokioIo::new(stream), answer);
-        let connection = graceful.watch(connection);
+            let answer = service_fn(move |mut request: hyper::Request<hyper::body::Incoming>| {
+                let active = requests.begin();
+                let sender = Client {
+                    address: limit_address(proxied::client_address(peer.ip(), request.headers())),
+                    connection: of_requests.clone(),
+                };
+                request.extensions_mut().insert(sender);
+                if let Some(mark) = lacks_tls {
+                    request.extensions_mut().insert(mark);
+                }
+                proxied::escape_key(request.uri_mut());
+                let answer = service.call(request);
+                async move {
+                    let answer = answer.await;
+                    drop(active);
+                    answer
+                }
+            });
+            let served = http.serve_connection(TokioIo::new(stream), answer);
+            watcher.watch(served).await.map_err(io::Error::other)
+        };
         tasks::spawn(async move {
             tokio::select! {
                 // An evicted stream whose client reads can still end properly.

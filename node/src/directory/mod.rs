@@ -9,6 +9,7 @@
 //! that claim one name both lose it. No record from another host leads to this host's loopback or
 //! to a link-local address.
 
+mod api_endpoint;
 mod contact;
 mod ip_versions;
 pub(crate) mod mesh;
@@ -16,6 +17,7 @@ mod record;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use api_endpoint::ApiEndpoint;
 pub(crate) use contact::{FolderStamp, Isolation, LastContact};
 pub use ip_versions::ip_version_mismatch;
 pub use p2p::{HostAddresses, IpVersion};

@@ -134,7 +134,10 @@ fn prepare_folder(
         .clone()
         .unwrap_or_else(|| host_config(&context.folder_name()));
     config.name = init.name.clone().unwrap_or(config.name);
-    let mut config = init.settings.over(config, context.out)?;
+    let mut config = match init.key {
+        Some(_) => init.settings.over_returning(config, context.out)?,
+        None => init.settings.over(config, context.out)?,
+    };
     // Without their keys, which may be replaced.
     for address in invitation.peers.iter().flat_map(|(_, addresses)| addresses) {
         if !config.p2p.peers.contains(address) {

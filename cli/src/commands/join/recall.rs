@@ -55,7 +55,7 @@ pub fn settings(
         return Ok(config);
     };
     if given.http.address == defaults.http.address {
-        config.http.address = api_address(record)
+        config.http.address = api_address(record, given)
             .filter(can_bind)
             .unwrap_or(given.http.address);
     }
@@ -68,21 +68,18 @@ pub fn settings(
     let mut config = args.settings.over(config, context.out)?;
     config.p2p.peers.clone_from(&given.p2p.peers);
     context.out.note(&format!(
-        "The peers know this node as {}. Its API listens on {}. They do not know its tokens, `require_token`, limits and other settings: check {}.",
+        "The peers know this node as {}. Its API listens on {}. They do not know its tokens, limits and other settings: check {}.",
         record.name,
         config.http.address,
         file.display()
     ));
-    if config.http.address != given.http.address && !config.http.address.ip().is_loopback() {
-        context.out.note("warning: unless the chain is private, other hosts can use this API without a token. If \
-             it required one, set `require_token = true` under [http] before you start the node");
-    }
+    args.settings.close_public_api(&mut config, context.out);
     if let Some(url) = &record.http
         && config.http.address == defaults.http.address
-        && api_address(record) != Some(config.http.address)
+        && api_address(record, given) != Some(config.http.address)
     {
         context.out.note(&visible(&format!(
-            "warning: the API was at {url}. If other hosts need it, set `address` or `advertise` under [http]"
+            "warning: the API was at {url}. If other hosts need it, run this again with --http, and for TLS with --tls-certificate and --tls-key. Behind a proxy, set `advertise` under [http]"
         )));
     }
     // Nothing shows whether these addresses lead to the new host.
@@ -99,8 +96,11 @@ fn can_bind(address: &SocketAddr) -> bool {
     TcpListener::bind(address).is_ok()
 }
 
-fn api_address(record: &NodeRecord) -> Option<SocketAddr> {
-    record.http.as_ref()?.strip_prefix("http://")?.parse().ok()
+/// An API that had TLS does not come back without it.
+fn api_address(record: &NodeRecord, given: &Config) -> Option<SocketAddr> {
+    let (scheme, address) = record.http.as_ref()?.split_once("://")?;
+    let is_safe = scheme == "http" || given.http.tls_certificate.is_some();
+    address.parse().ok().filter(|_| is_safe)
 }
 
 /// The earlier port for peers, on all interfaces unless the node had only loopback.

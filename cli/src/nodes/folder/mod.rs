@@ -166,6 +166,9 @@ fn check_config(dir: &NodeDir, config: &Config) -> Checked {
             return Err(FolderFault::new(Kind::BadFile, error.to_string()));
         }
     }
+    if let Some(files) = config.http.tls_files(dir.path()) {
+        node::api::ServerCertificate::open(files).map_err(|error| fault(Kind::BadFile, error))?;
+    }
     let mut found = vec!["valid".to_owned()];
     found.extend(level_warning);
     found.extend(config.warnings());

@@ -38,6 +38,8 @@ pub enum ConfigError {
     },
     #[error("{path} is not a key file: {why}")]
     KeyMalformed { path: PathBuf, why: KeyFormatError },
+    #[error("cannot use {path} for TLS: {why}")]
+    Tls { path: PathBuf, why: String },
     #[error("{path}: {source}")]
     Genesis { path: PathBuf, source: GenesisError },
     /// The passphrase is missing or wrong, or the key's device refuses it.

@@ -53,7 +53,7 @@ pub use size::{format_bytes, parse_bytes};
 pub use state::StateSettings;
 use std::{
     net::{Ipv4Addr, SocketAddr},
-    path::Path,
+    path::{Path, PathBuf},
 };
 pub use testnet_faults::{FAULTS_FILE, read_faults, write_faults};
 pub use testnet_nodes::{ACCOUNTS_FILE, TestnetNodes, read_testnet_nodes, write_testnet_nodes};
@@ -182,7 +182,7 @@ pub struct Http {
     pub allowed_hosts: Vec<String>,
     /// Origins whose web pages can use the API, such as `http://localhost:3000`. `*` allows all.
     pub allow_origins: Vec<String>,
-    /// Whether reading and submitting need a token even on loopback or on an open chain.
+    /// Whether reading and submitting need a token even on an open chain.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub require_token: bool,
     /// Whether the keys of validators and members count as tokens in spite of `require_token`.
@@ -191,9 +191,30 @@ pub struct Http {
     /// The URL at which other nodes reach the API, if that is not `address`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub advertise: Option<String>,
+    /// A PEM file with the certificate for TLS, followed by those of its issuers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tls_certificate: Option<PathBuf>,
+    /// A PEM file with the certificate's private key.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tls_key: Option<PathBuf>,
+}
+
+/// The two PEM files with which a node serves TLS.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TlsFiles {
+    pub certificate: PathBuf,
+    pub key: PathBuf,
 }
 
 impl Http {
+    /// `None` if the node serves no TLS. A relative path begins in the node's `folder`.
+    pub fn tls_files(&self, folder: &Path) -> Option<TlsFiles> {
+        Some(TlsFiles {
+            certificate: folder.join(self.tls_certificate.as_ref()?),
+            key: folder.join(self.tls_key.as_ref()?),
+        })
+    }
+
     /// The first setting that is invalid, its value, and what would be valid.
     fn wrong_value(&self) -> Option<(&'static str, String, &'static str)> {
         // Hosts are compared with the host in a request, which has no scheme or port here. An entry with them would never match.
@@ -204,6 +225,14 @@ impl Http {
         if let Some(bad) = self.allow_origins.iter().find(|origin| !is_origin(origin)) {
             let wanted = "origins with scheme, host and port, such as http://localhost:3000, or *";
             return Some(("http.allow_origins", format!("{bad:?}"), wanted));
+        }
+        if self.tls_certificate.is_some() != self.tls_key.is_some() {
+            let missing = match self.tls_key {
+                Some(_) => "http.tls_certificate",
+                None => "http.tls_key",
+            };
+            let wanted = "a PEM file, because TLS needs both a certificate and its key";
+            return Some((missing, "missing".into(), wanted));
         }
         let url = self.advertise.as_ref()?;
         let authority = url
@@ -232,6 +261,8 @@ impl Default for Http {
             require_token: false,
             admit_members: false,
             advertise: None,
+            tls_certificate: None,
+            tls_key: None,
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Finds what needs an operator in a node's folder, while the node runs and while it is stopped.
 
 use crate::{
+    api::ServerCertificate,
     config::NodeDir,
     diagnosis::{FolderFault, FolderFaultKind as Kind},
     runtime::{
@@ -15,28 +16,31 @@ use crate::{
     },
 };
 use ledger::{block::Header, genesis::Genesis, hash::Address, state::ValidatorNames};
-use std::{fs, os::unix::fs::MetadataExt, path::Path};
+use std::{fs, os::unix::fs::MetadataExt, path::Path, sync::Arc};
 
 /// What changes when a file is written, replaced, or gets another mode.
 type FileStamp = Option<(u64, u64, i64, i64)>;
 
-/// Notices if the files that a node reads only at its start no longer fit it.
+/// Notices if the files that a node needs at its start no longer fit it, and loads a renewed certificate.
 pub struct StartFiles {
     pub(super) dir: NodeDir,
     /// Of the files as they were when they last fitted. Reading a large genesis takes long.
     fitting: [FileStamp; 3],
+    certificate: Option<Arc<ServerCertificate>>,
 }
 
 impl StartFiles {
     /// For a node that has just read them.
-    pub fn new(dir: &NodeDir) -> Self {
+    pub fn new(dir: &NodeDir, certificate: Option<Arc<ServerCertificate>>) -> Self {
         Self {
             dir: dir.clone(),
             fitting: stamps(dir),
+            certificate,
         }
     }
 
     pub fn check(&mut self, id: &Identity, jobs: &Jobs) {
+        let renewed = self.certificate.as_ref().map_or(Ok(()), |tls| tls.reload());
         let stamps = stamps(&self.dir);
         if stamps != self.fitting {
             if let Err(why) = self.read(id) {
@@ -44,7 +48,7 @@ impl StartFiles {
             }
             self.fitting = stamps;
         }
-        jobs.works(Job::KeepStartFiles);
+        jobs.report(Job::KeepStartFiles, renewed);
     }
 
     fn read(&self, id: &Identity) -> Result<(), Box<dyn std::error::Error>> {

@@ -73,7 +73,6 @@ impl Services {
             network: &self.network,
             driver: &self.driver,
             follows_spaces: self.spaces.is_some(),
-            is_private: self.membership.is_private(),
         }
     }
 

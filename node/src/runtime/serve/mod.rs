@@ -21,8 +21,9 @@ use super::{
     sync::{self, trusted_block::wait_for_false_block},
 };
 use crate::{
-    api::{self, ApiConfig},
-    config::{NodeDir, RunInfo, TestnetNodes},
+    api::{self, ApiConfig, ServerCertificate},
+    config::{RunInfo, TestnetNodes},
+    directory::ApiEndpoint,
     tasks,
 };
 use ledger::{
@@ -34,7 +35,6 @@ use ledger::{
 use p2p::Network;
 use std::{
     convert::Infallible,
-    net::SocketAddr,
     sync::{Arc, mpsc},
     time::Duration,
 };
@@ -63,6 +63,9 @@ pub async fn serve(
     let address = config.http.address;
     let unbound = |source| NodeError::Http { address, source };
     let listener = within(api_runtime, || TcpListener::from_std(http)).map_err(unbound)?;
+    let tls_files = config.http.tls_files(recovered.dir.path());
+    let certificate = tls_files.map(ServerCertificate::open).transpose()?;
+    let certificate = certificate.map(Arc::new);
     let faults = InjectedFaults::open(&recovered.dir, key.public_key());
     let (network, network_events) =
         start_network(&recovered, spaces.is_some(), faults.as_ref()).await?;
@@ -75,10 +78,13 @@ pub async fn serve(
     network.prefer(peers_of([services.chain.genesis_validators()]));
     services.disk.start(&node.dir, node.config.ledger, jobs);
 
-    let http = listener.local_addr().map_err(unbound)?;
+    let endpoint = ApiEndpoint {
+        address: listener.local_addr().map_err(unbound)?,
+        certificate: certificate.clone(),
+    };
     // Whoever finds the node's address in its folder must find its token there, too.
-    let api_config = create_api_config(&node)?;
-    announce(&node, http, &network)?;
+    let api_config = create_api_config(&node, certificate.clone())?;
+    announce(&node, endpoint, &network)?;
 
     let (replica_starts, until_running) = mpsc::channel();
     let (stop_sender, stopping) = watch::channel(false);
@@ -86,7 +92,7 @@ pub async fn serve(
     let stop_sender = Arc::new(stop_sender);
     let stop_task = tasks::spawn(forward_stop(stop, Arc::clone(&stop_sender)));
     let until_stop = wait_for_stop(stopping.clone());
-    let watch_task = start_watch(&services, &node.dir);
+    let watch_task = start_watch(&services, StartFiles::new(&node.dir, certificate));
     let api = api::serve(services.clone(), listener, api_config, until_stop);
     let api_task = within(api_runtime, || jobs.spawn_task("api", api));
     let trust_task = spawn_trust_check(node.config.sync.trust, &services, &stop_sender);
@@ -152,8 +158,8 @@ fn serve_peers(
 
 /// Checks the node's health, takes samples for charts, and applies a testnet's faults, until the
 /// task is aborted.
-fn start_watch(services: &Arc<Services>, dir: &NodeDir) -> JoinHandle<()> {
-    let (node, files) = (Arc::clone(services), StartFiles::new(dir));
+fn start_watch(services: &Arc<Services>, files: StartFiles) -> JoinHandle<()> {
+    let node = Arc::clone(services);
     services.jobs.spawn_task("health", async move {
         let committed = || node.chain.tip().transactions_total;
         let latency = || node.transactions.take_latency();
@@ -201,8 +207,9 @@ async fn wait_for_stop(mut stopping: watch::Receiver<bool>) {
 }
 
 /// Writes the node's addresses to its folder, where the command line finds them, and logs them.
-fn announce(node: &OpenNode, http: SocketAddr, network: &Network) -> Result<(), NodeError> {
-    node.services.directory.http.get_or_init(|| http);
+fn announce(node: &OpenNode, endpoint: ApiEndpoint, network: &Network) -> Result<(), NodeError> {
+    let (http, tls) = (endpoint.address, endpoint.certificate.is_some());
+    node.services.directory.http.get_or_init(|| endpoint);
     node.services.directory.observe(network);
     let listening = network.listening();
     let p2p_address = listening.first().map(ToString::to_string);
@@ -210,11 +217,14 @@ fn announce(node: &OpenNode, http: SocketAddr, network: &Network) -> Result<(), 
     let run_info = RunInfo::of_this_process(format!("http://{http}"), p2p_address.clone());
     node.dir.write_run_info(&run_info)?;
     let (chain, version) = (node.services.id.chain_id, &node.config.software.version);
-    tracing::info!(%http, p2p = p2p_address, %chain, version, "running");
+    tracing::info!(%http, tls, p2p = p2p_address, %chain, version, "running");
     Ok(())
 }
 
-fn create_api_config(node: &OpenNode) -> Result<ApiConfig, NodeError> {
+fn create_api_config(
+    node: &OpenNode,
+    tls: Option<Arc<ServerCertificate>>,
+) -> Result<ApiConfig, NodeError> {
     Ok(ApiConfig {
         token: Some(node.dir.ensure_token()?),
         tokens_file: Some(node.dir.tokens_file()),
@@ -224,6 +234,8 @@ fn create_api_config(node: &OpenNode) -> Result<ApiConfig, NodeError> {
         allowed_hosts: node.config.http.allowed_hosts.clone(),
         allow_origins: node.config.http.allow_origins.clone(),
         testnet: Arc::new(TestnetNodes::new(&node.dir)),
+        hides_remotes: !node.config.p2p.discovery,
+        tls,
     })
 }
 

@@ -4,7 +4,7 @@ use super::identity::Identity;
 use crate::{
     config::{Config, NodeDir},
     directory::{
-        FolderStamp, Isolation, LastContact, NodeRecord, SavedDirectory, SignedRecord,
+        ApiEndpoint, FolderStamp, Isolation, LastContact, NodeRecord, SavedDirectory, SignedRecord,
         StoredRecord, describe, dialable,
     },
     runtime::{lock, monitoring::absence::SpareOverLinks, threads::clock},
@@ -20,7 +20,7 @@ use ledger::{
 use p2p::{Fault, Network, Payload, Peer, RECORDS_SENT_MAX};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::{Ipv4Addr, SocketAddr},
+    net::Ipv4Addr,
     sync::{Mutex, OnceLock},
     time::Instant,
 };
@@ -35,8 +35,6 @@ pub(super) struct MissingLinks {
     pub since: BTreeMap<[Address; 2], Instant>,
     pub notice: Option<String>,
     pub spare: Option<SpareOverLinks>,
-    /// Whether this node is a sentry whose API shows its validator's address without a token.
-    pub exposes_validator: bool,
 }
 
 pub struct Directory {
@@ -44,8 +42,8 @@ pub struct Directory {
     config: Config,
     key: SecretKey,
     chain: ChainId,
-    /// Where the API listens. The configuration may have port 0.
-    pub http: OnceLock<SocketAddr>,
+    /// Set once the API listens. The configuration may have port 0.
+    pub http: OnceLock<ApiEndpoint>,
     records: Mutex<BTreeMap<PublicKey, StoredRecord>>,
     folder: Option<FolderStamp>,
     last_contact: Mutex<Option<LastContact>>,
@@ -166,8 +164,8 @@ impl Directory {
         let advertised = &self.config.p2p.advertise;
         let mut p2p = dialable(advertised, &listening(network));
         p2p.retain(|_| self.discovers());
-        let bound = self.http.get().map(|address| format!("http://{address}"));
-        let http = self.config.http.advertise.clone().or(bound);
+        let bound = || Some(self.http.get()?.url(&p2p));
+        let http = self.config.http.advertise.clone().or_else(bound);
         NodeRecord {
             key: self.key.public_key(),
             time,

@@ -29,9 +29,6 @@ const MISSING_FOR_MIN: Duration = Duration::from_secs(10);
 const PAIRS_NAMED_MAX: usize = 3;
 /// The links that a sentry reports, in 8 KiB.
 const RELAYS_REPORTED_MAX: usize = 256;
-const OPEN_SENTRY_API: &str = "this sentry's API is open to other hosts, and /v1/peers shows them \
-    the address of its validator. Set `require_token = true` or a loopback `address` under [http] \
-    in tintype.toml, and restart the node";
 
 impl Directory {
     /// Why this node has no peer and how to fix that, if its addresses or its folder are the cause.
@@ -40,9 +37,7 @@ impl Directory {
     }
 
     pub fn address_notices(&self) -> Vec<String> {
-        let found = lock(&self.missing_links);
-        let exposed = found.exposes_validator.then(|| OPEN_SENTRY_API.to_owned());
-        found.notice.iter().cloned().chain(exposed).collect()
+        Vec::from_iter(lock(&self.missing_links).notice.clone())
     }
 
     pub fn spare_over_links(&self) -> Option<SpareOverLinks> {
@@ -57,8 +52,6 @@ pub struct LinkCheck<'a> {
     pub driver: &'a NetworkDriver,
     pub network: &'a Network,
     pub follows_spaces: bool,
-    /// On a private chain, other hosts always need a token.
-    pub is_private: bool,
 }
 
 impl LinkCheck<'_> {
@@ -102,8 +95,6 @@ impl LinkCheck<'_> {
         let notice = explained.map(|count| self.notice_of(&lasting, count));
         let mut found = lock(&self.directory.missing_links);
         found.notice = notice;
-        // With discovery, this is also an API node whose validator has lost its other links.
-        found.exposes_validator = is_sentry && !self.directory.discovers() && self.has_open_api();
         found.spare = match lowered {
             Some(count) => Some(SpareOverLinks::Known {
                 validators: count as u64,
@@ -111,11 +102,6 @@ impl LinkCheck<'_> {
             }),
             None => (is_limited && spare.is_none()).then_some(SpareOverLinks::Unknown),
         };
-    }
-
-    fn has_open_api(&self) -> bool {
-        let http = &self.directory.config().http;
-        !(http.address.ip().is_loopback() || http.require_token || self.is_private)
     }
 
     fn own_address(&self) -> Address {

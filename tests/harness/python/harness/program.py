@@ -62,9 +62,10 @@ def eventually[T](what: str, probe: Callable[[], T | None]) -> T:
     raise AssertionError(f"gave up waiting until {what}") from last
 
 
-def request(url: str, body: Any = None) -> tuple[int, str]:
+def request(url: str, body: Any = None, token: str | None = None) -> tuple[int, str]:
     data = None if body is None else json.dumps(body).encode()
-    message = urllib.request.Request(url, data, {"Content-Type": "application/json"})
+    headers = {"Content-Type": "application/json"} | ({"Authorization": f"Bearer {token}"} if token else {})
+    message = urllib.request.Request(url, data, headers)
     try:
         response = HTTP.open(message, timeout=TIMEOUT_SECONDS)
     except urllib.error.HTTPError as error:
@@ -73,8 +74,8 @@ def request(url: str, body: Any = None) -> tuple[int, str]:
         return response.status, response.read().decode()
 
 
-def fetch(url: str, body: Any = None) -> Any:
-    status, text = request(url, body)
+def fetch(url: str, body: Any = None, token: str | None = None) -> Any:
+    status, text = request(url, body, token)
     assert status == 200, f"{url}: {status} {text}"
     return json.loads(text)
 
@@ -168,13 +169,21 @@ class Program:
     def url(self, node: str) -> str:
         return str(self.read(f"{node}/run.json")["http"])
 
+    def token(self, node: str) -> str:
+        return (self.folder / node / "api-token").read_text().strip()
+
+    def get(self, node: str, path: str) -> Any:
+        """Reads a node's API with its own token, as its operator does."""
+        return fetch(f"{self.url(node)}/{path}", token=self.token(node))
+
     def status(self, node: str) -> Any:
-        return fetch(f"{self.url(node)}/v1/status")
+        return self.get(node, "v1/status")
 
     def reach(self, node: str, height: int) -> None:
         def has_state() -> bool:
             # A node that looks for a newer snapshot reports its height before it answers queries.
-            return self.status(node)["height"] >= height and request(f"{self.url(node)}/v1/validators")[0] != 503
+            url, token = f"{self.url(node)}/v1/validators", self.token(node)
+            return self.status(node)["height"] >= height and request(url, token=token)[0] != 503
 
         eventually(f"{node} has the state of block {height}", has_state)
 
