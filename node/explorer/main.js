@@ -3,7 +3,7 @@
 import { listenToDrops } from './lib/dropped.js';
 import { chainIn, nameChain, withChain } from './lib/routes.js';
 import { throttle } from './lib/throttle.js';
-import { watch } from './network/connection.js';
+import { takeTokenOfLink, watch } from './network/connection.js';
 import { reloadForNewRemotes } from './network/new-remotes.js';
 import { Page } from './page.js';
 import { drawTop, listenToTop } from './top.js';
@@ -20,6 +20,7 @@ addEventListener('click', ({ target }) => (followsLink = target instanceof Eleme
 addEventListener('submit', () => (followsLink = true));
 
 addEventListener('hashchange', async ({ oldURL }) => {
+  takeTokenOfLink();
   // The address of another chain was entered.
   if ((chainIn(location.hash) ?? named) !== named) location.reload();
   // Somebody has typed an address without the chain.

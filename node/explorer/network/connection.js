@@ -1,13 +1,15 @@
 // Connects a page to the watcher that all tabs share. Where browsers have no shared workers, the page has a watcher of its own.
 
+import { HOME, isLoopback } from './access.js';
 import { WORKER_NAME } from './new-remotes.js';
-import { allTokens, setTokens } from './tokens.js';
+import { allTokens, isExposed, LOOPBACK, setTokens } from './tokens.js';
 
 // `index.html` also names this module, so that the worker starts while the browser still loads the rest of the page.
 const worker = startWorker();
 let hasFailed = false;
 worker?.addEventListener('error', () => (hasFailed = true));
 worker?.port.postMessage({ stored: allTokens() });
+takeTokenOfLink();
 
 function startWorker() {
   try {
@@ -21,6 +23,17 @@ function startWorker() {
 export function enterToken(url, token) {
   setTokens([[url, token]]);
   worker?.port.postMessage({ entered: [[url, token]] });
+}
+
+/** Moves the token of a link such as `#chain=ID/token=TOKEN` out of the address, so that nobody copies or bookmarks it. */
+export function takeTokenOfLink() {
+  const [, chain = '', token, rest] = /^#(chain=\w+)?\/?token=([\w-]+)(.*)/.exec(location.hash) ?? [];
+  if (!token) return;
+  history.replaceState(null, '', `#${chain}${rest}`);
+  // A link cannot agree to plain HTTP for the person.
+  if (isExposed(HOME)) return;
+  enterToken(HOME, token);
+  if (isLoopback(HOME)) enterToken(LOOPBACK, token);
 }
 
 const isVisible = () => document.visibilityState === 'visible';

@@ -1,8 +1,13 @@
-// The tokens that the person has entered, each for the node at one URL.
+// The tokens that the person has entered, each for the node at one URL, and the token of a testnet's link.
 //
 // A tab keeps them in its session storage. The shared worker has none: it gets them from the tabs, and passes them on to all others.
 
+import { isPlainHttp } from '../../clients/javascript/src/endpoint.js';
+import { HOME, isLoopback } from './access.js';
+
 const STORED = 'tintype-tokens';
+/** Stands for all nodes on this machine. Those of a testnet share the token of its link. */
+export const LOOPBACK = 'loopback';
 
 /** @type {Map<string, string>} */
 const tokens = new Map(stored());
@@ -10,7 +15,10 @@ const tokens = new Map(stored());
 const listeners = [];
 
 /** @type {(url: string) => string | undefined} */
-export const tokenOf = (url) => tokens.get(url);
+export const tokenOf = (url) => tokens.get(url) ?? (URL.canParse(url) && isLoopback(url) ? tokens.get(LOOPBACK) : undefined);
+
+/** Whether others could read a token for this node: in its requests, or by changing this page on its way. @type {(url: string) => boolean} */
+export const isExposed = (url) => isPlainHttp(url) || isPlainHttp(HOME);
 
 export const allTokens = () => [...tokens];
 

@@ -1,6 +1,6 @@
 // Serves all tabs of a browser with one watcher. So they share one event stream: browsers allow six connections to a node.
 
-import { allTokens, onTokens, setTokens, tokenOf } from './tokens.js';
+import { allTokens, onTokens, setTokens } from './tokens.js';
 import { Watcher } from './watcher.js';
 
 /** @type {Set<MessagePort>} */
@@ -18,7 +18,7 @@ onTokens(() => {
 /** @type {any} */ (globalThis).onconnect = ({ ports: [port] }) => {
   port.onmessage = ({ data }) => {
     // What a tab has stored may be older than what another one has entered.
-    if (typeof data === 'object') return setTokens(data.entered ?? data.stored.filter(([url]) => !tokenOf(url)));
+    if (typeof data === 'object') return setTokens(data.entered ?? [...new Map([...data.stored, ...allTokens()])]);
     const isVisible = data;
     if (isVisible) visibleTabs.add(port);
     else visibleTabs.delete(port);

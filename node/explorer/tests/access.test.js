@@ -1,17 +1,19 @@
-// A private network whose nodes require tokens.
+// A private network, whose nodes require tokens.
 
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { request } from 'node:http';
 import { pipeline } from 'node:stream';
 import { test } from 'node:test';
+import { promisify } from 'node:util';
 import { formatPublicKey, Key } from '../../clients/javascript/src/index.js';
+import { PROGRAM } from '../../clients/javascript/tests/testnet.js';
+import { OTHER_HOST } from './browser.js';
 import { alterAnswers, bob, open, shows, testnet, useTestnet } from './pages.js';
 import { serve } from './proxy.js';
 
 useTestnet('--validators', '2', '--private');
 
-let closing;
-const requireTokens = () => (closing ??= testnet.requireTokens('node0').then(() => testnet.requireTokens('node1')));
 const newToken = async (name, scope, node) => (await testnet.run('token', 'add', name, '--scope', scope, '--node', node)).token;
 
 async function enter(page, url, token) {
@@ -19,8 +21,16 @@ async function enter(page, url, token) {
   await page.keyboard.press('Enter');
 }
 
+function forward({ url }, headers, response) {
+  const outgoing = request(testnet.url + url, { headers }, (answer) => {
+    response.writeHead(answer.statusCode, answer.headers);
+    pipeline(answer, response, () => {});
+  });
+  outgoing.on('error', () => response.destroy()).end();
+  response.on('close', () => outgoing.destroy());
+}
+
 test('the page asks for the token of each node, and again when it is revoked', async (t) => {
-  await requireTokens();
   const [token, other] = [await newToken('page', 'read', 'node0'), testnet.nodes[1].http];
   const page = await open(t, `chain=${testnet.chain}/account/${bob}`);
   await shows(page, 'This node needs a token', 'h1');
@@ -46,18 +56,57 @@ test('the page asks for the token of each node, and again when it is revoked', a
   await shows(tab, 'This node needs a token', 'h1');
 });
 
+/** The link that `testnet status` prints. */
+async function printedLink() {
+  const { stderr } = await promisify(execFile)(PROGRAM, ['testnet', 'status', '--dir', testnet.dir]);
+  return /see it live: (\S+)/.exec(stderr)[1];
+}
+
+test("the testnet's link opens all nodes, and its token can only read", async (t) => {
+  const [link, page] = [await printedLink(), await open(t, null)];
+  const [address, token] = link.split('/token=');
+  await page.goto(link);
+  await shows(page, /with the certified state.*node0agrees at.*node1agrees at/s);
+  assert.equal(page.url(), address);
+  assert.ok(!(await page.content()).includes(token));
+  const sent = await fetch(`${testnet.urls[1]}/v1/transactions`, { method: 'POST', headers: { 'Tintype-Token': token } });
+  assert.equal(sent.status, 403);
+  assert.equal(await printedLink(), link);
+
+  await testnet.run('token', 'remove', 'explorer-link');
+  await shows(page, 'This node needs a token', 'h1');
+  const next = await printedLink();
+  assert.notEqual(next, link);
+  await page.goto(next);
+  await shows(page, /with the certified state.*node0agrees at.*node1agrees at/s);
+  assert.equal(page.url(), address);
+});
+
+test('over plain HTTP from another host, no token is sent until the person allows it', async (t) => {
+  const [token, seen] = [await newToken('plain', 'read', 'node0'), new Set()];
+  const proxy = await serve(t, (incoming, response) => {
+    const { origin: _, host: __, ...headers } = incoming.headers;
+    seen.add(headers['tintype-token']);
+    forward(incoming, headers, response);
+  });
+  const [home, page] = [`http://${OTHER_HOST}:${new URL(proxy).port}`, await open(t, null)];
+  await page.goto(`${home}/#chain=${testnet.chain}/token=${token}/nodes`);
+  await enter(page, home, token);
+  assert.equal(page.url(), `${home}/#chain=${testnet.chain}/nodes`);
+  assert.equal(await page.evaluate(() => sessionStorage.length), 0);
+  assert.deepEqual([...seen], [undefined]);
+  await page.getByLabel('Allow plain HTTP').check();
+  await page.getByRole('button', { name: 'Use this token' }).click();
+  await shows(page, /^node0/, 'tr');
+  assert.ok(seen.has(token));
+});
+
 test("a token works beside the browser's login at a proxy", async (t) => {
-  await requireTokens();
   const login = `Basic ${btoa('app:word')}`;
   const home = await serve(t, (incoming, response) => {
     const { origin: _, ...headers } = incoming.headers;
     if (headers.authorization !== login) return response.writeHead(401, { 'WWW-Authenticate': 'Basic' }).end();
-    const outgoing = request(testnet.url + incoming.url, { headers }, (answer) => {
-      response.writeHead(answer.statusCode, answer.headers);
-      pipeline(answer, response, () => {});
-    });
-    outgoing.on('error', () => response.destroy()).end();
-    response.on('close', () => outgoing.destroy());
+    forward(incoming, headers, response);
   });
   const page = await open(t, null, { isAlone: true });
   await page.context().setHTTPCredentials({ username: 'app', password: 'word' });
@@ -67,7 +116,6 @@ test("a token works beside the browser's login at a proxy", async (t) => {
 });
 
 test('the page shows members, peers and signers', async (t) => {
-  await requireTokens();
   const member = formatPublicKey((await Key.create()).publicKey);
   for (const name of ['node0', 'node1']) await testnet.run('tx', 'member', 'add', member, '--from', name);
   const page = await open(t, null, { isAlone: true });

@@ -8,8 +8,10 @@ const FOLDERS = (process.env.PATH ?? '').split(delimiter);
 /** The headless shell opens a page twice as fast, because it builds no browser window around it. */
 const NAMES = ['chromium-headless-shell', 'chromium', 'chromium-browser', 'google-chrome'];
 const PROGRAMS = NAMES.flatMap((name) => FOLDERS.map((folder) => join(folder, name)));
+/** A name for localhost that a page takes for another host. */
+export const OTHER_HOST = 'other.test';
 /** Chromium looks up its maker's hosts at each start. With these flags it asks no resolver or proxy. */
-const FLAGS = ['--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1', '--no-proxy-server', '--disable-quic'];
+const FLAGS = [`--host-resolver-rules=MAP ${OTHER_HOST} localhost, MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1`, '--no-proxy-server', '--disable-quic'];
 
 /** Ends a wait that hangs. Playwright's default of 30 s is too short on an overloaded machine. */
 export const WAIT_MAX_MS = 120_000;

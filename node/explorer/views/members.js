@@ -60,7 +60,7 @@ export function peerTable(peers, names, nameOf) {
     cells: [
       h('span', { title: names.forms.formatPublicKey(public_key) }, foreign(nameOf(public_key) ?? names.ofKey(validator ?? public_key))),
       role === 'stranger' ? 'follower' : role,
-      h('code', null, address),
+      address ? h('code', null, address) : 'needs a token',
       outbound ? 'outbound' : 'inbound',
       version && foreign(version),
     ],

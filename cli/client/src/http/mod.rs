@@ -434,6 +434,12 @@ impl Client {
         loop {
             let mut line = String::new();
             let read = (&mut reader).take(RESPONSE_BYTES_MAX).read_line(&mut line);
+            if line.len() as u64 >= RESPONSE_BYTES_MAX {
+                let message = format!("an event of {} is larger than 64 MiB", self.label());
+                return Err(Error::new(ErrorKind::Refused, "too_large", message).help(
+                    "read the next block with `tintype query block`, and continue after it; or follow without details and filters",
+                ));
+            }
             if read.is_err() || !line.ends_with('\n') {
                 break;
             }

@@ -42,7 +42,9 @@ pub fn run(out: Output, dir: &NodeDir, http: &TcpListener, trusted: Checkpoint) 
         .local_addr()
         .map_err(|e| Failure::failed("io", e.to_string()))?;
     let client = Client::new("the new node", &address.to_string()).without_proxy();
-    let client = client.with_token(Some(dir.ensure_token()?));
+    let client = client
+        .with_token(Some(dir.ensure_token()?))
+        .allow_http(true);
     let change = |config: &mut Config| {
         config.software.version = version::with_commit();
         config.sync.trust = Some(trusted);

@@ -1,4 +1,4 @@
-//! Tells the user of a new testnet which accounts can pay, and what to run next.
+//! Tells the user of a new testnet which accounts can pay, how apps get in, and what to run next.
 
 use crate::{
     failure::Result,
@@ -20,7 +20,14 @@ pub(super) fn print(context: &Context, testnet: &Testnet, has_block: bool) -> Re
         false => Names::of(&context.dir),
     };
     let keys = names.client_keys()?;
-    let mut accounts = testnet.genesis()?.accounts;
+    let genesis = testnet.genesis()?;
+    if genesis.members.is_some() {
+        context.out.note(&format!(
+            "the chain is private, so an app needs a token: tintype token add app --scope send{}",
+            context.dir_option()
+        ));
+    }
+    let mut accounts = genesis.accounts;
     accounts.retain(|one| one.name != FAUCET && one.balance.0 > 0 && keys.contains(&one.name));
     let Some(payer) = accounts.first() else {
         return Ok(());

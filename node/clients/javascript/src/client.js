@@ -4,7 +4,7 @@
 import { checkAge, MAX_AGE_MS, maxAgeOf } from './age.js';
 import { checkedBlock } from './block.js';
 import { mostTelling, newerNodes } from './choice.js';
-import { Endpoint, endpointsOf } from './endpoint.js';
+import { checkPlainHttp, Endpoint, endpointsOf } from './endpoint.js';
 import { readEntry, readPage, source } from './entries.js';
 import { TintypeError } from './error.js';
 import { follow } from './events.js';
@@ -96,15 +96,17 @@ export class Client {
    * @param {string | URL | (string | URL)[]} [nodes] URLs of nodes. By default the one that the
    *   page comes from. A `USER:PASSWORD@` in one is for its proxy
    * @param {Fresh & { trust?: string, unverified?: boolean, spaceFollowers?: (string | URL)[],
-   *   token?: import('./endpoint.js').Tokens | null }} [options] `trust` is the text of the genesis
+   *   token?: import('./endpoint.js').Tokens | null, allowHttp?: boolean }} [options] `trust` is the text of the genesis
    *   file, or a block as `HEIGHT:HASH`. Answers are verified from there on. Without it, reads fail unless
    *   `unverified` is true. `token` is that of the only node, or an object with one for each URL.
+   *   A token or a password for an `http://` URL of another host needs `allowHttp`.
    *   `spaceFollowers` are those of `nodes` that follow only some spaces. They are as old as their snapshots, so `maxAge` does not apply
    */
   constructor(nodes = '', options = {}) {
-    checkOptions(options, hasAll(options, ['trust']) ? ['trust', ...FRESH] : ['trust', 'unverified', 'spaceFollowers', 'token', ...FRESH]);
-    const { trust, unverified, spaceFollowers, token, minHeight, maxAge } = options;
+    checkOptions(options, hasAll(options, ['trust']) ? ['trust', ...FRESH] : ['trust', 'unverified', 'spaceFollowers', 'token', 'allowHttp', ...FRESH]);
+    const { trust, unverified, spaceFollowers, token, allowHttp, minHeight, maxAge } = options;
     this.#endpoints = asRequest(() => endpointsOf([nodes].flat(), token));
+    if (!asRequest(() => flag('allowHttp', allowHttp))) checkPlainHttp(this.#endpoints);
     this.nodes = this.#endpoints.map(({ url }) => url);
     if (trust != null) this.#verifier = new Verifier(this, asRequest(() => unicode('trust', trust).trim()));
     this.#allowsUnverified = asRequest(() => flag('unverified', unverified));

@@ -1,5 +1,6 @@
 // A node's URL with the secrets that only this node and its proxy get. No error or log shows them.
 
+import { TintypeError } from './error.js';
 import { malformed, nodeUrl, splitLogin, typeOf } from './input.js';
 
 /** @typedef {string | Endpoint} Target a node to ask. A plain URL gets no secrets */
@@ -45,6 +46,31 @@ export function endpointsOf(nodes, token) {
     if (login === undefined) return new Endpoint(url, own ? { Authorization: `Bearer ${own}` } : {});
     return new Endpoint(url, { Authorization: `Basic ${btoa(login)}`, ...(own && { 'Tintype-Token': own }) });
   });
+}
+
+/** Whether requests to a URL leave this host without TLS. A page may name a path of its own server. @type {(url: string) => boolean} */
+export function isPlainHttp(url) {
+  const base = globalThis.location?.href;
+  if (!URL.canParse(url, base)) return false;
+  const { protocol, hostname, host } = new URL(url, base);
+  const isLoopback = /^(localhost|127(\.\d+){3}|0\.0\.0\.0|\[::1?\])$/.test(hostname);
+  return protocol === 'http:' && (!isLoopback || takesProxy([hostname, host]));
+}
+
+/** Once it is told to use proxies, Node.js does so for loopback, too. @type {(names: string[]) => boolean} */
+function takesProxy(names) {
+  const { env = {}, execArgv = [] } = /** @type {any} */ (globalThis).process ?? {};
+  const usesProxies = env.NODE_USE_ENV_PROXY === '1' || `${execArgv} ${env.NODE_OPTIONS}`.includes('--use-env-proxy');
+  const exceptions = `${env.no_proxy ?? env.NO_PROXY}`.split(/[\s,]+/);
+  return usesProxies && Boolean(env.http_proxy ?? env.HTTP_PROXY) && !exceptions.some((one) => one === '*' || names.includes(one));
+}
+
+/** Throws if a token or a password would cross the network in clear. @type {(endpoints: Endpoint[]) => void} */
+export function checkPlainHttp(endpoints) {
+  const exposed = endpoints.find((one) => Object.keys(one.headers()).length > 0 && isPlainHttp(one.url));
+  if (!exposed || /^\s*(1|true)\s*$/i.test(/** @type {any} */ (globalThis).process?.env?.TINTYPE_ALLOW_HTTP)) return;
+  const help = 'use https://, or loopback without a proxy (NO_PROXY); if you trust the network, pass allowHttp: true';
+  throw new TintypeError('plain_http', `refusing to send a token or a password unencrypted to ${exposed.url || 'the node'}`, help);
 }
 
 /** @type {(urls: string[], token?: Tokens | null) => Map<string, string>} */

@@ -1,4 +1,4 @@
-// A private chain whose node requires tokens, with keys and owners that change.
+// A private chain, with keys and owners that change.
 
 import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
@@ -14,7 +14,6 @@ const clientWith = (token) => new Client(testnet.urls, { trust: testnet.genesis,
 
 before(async () => {
   testnet = await startTestnet('--validators', '1', '--private');
-  await testnet.requireTokens('node0');
   client = clientWith(await newToken('app', 'send'));
 });
 after(() => testnet?.stop());

@@ -49,6 +49,26 @@ test('a token that cannot be meant is refused, and not repeated', () => {
   }
 });
 
+test('no secret is for plain HTTP to another host or through a proxy, unless that is allowed', (t) => {
+  const seen = mock(t, () => Response.json(1));
+  const isRefusal = (error) => error.code === 'plain_http' && error.help.includes('allowHttp') && hides(error);
+  const hosts = ['192.0.2.1:1', 'HTTP://a.localhost', '127.0.0.1.test:1', '[2001:db8::1]:1'];
+  for (const [url, token] of [...hosts.map((host) => [host, SECRET]), ['http://localhost:secret@a.test', null]]) {
+    assert.throws(() => new Client([ROME, url], { token: { [url]: token } }), isRefusal);
+    assert.ok(new Client(url, { token, allowHttp: true }));
+  }
+  for (const url of ['https://a.test', 'LocalHost:1', '127.8.0.1:1', '[::1]:1']) assert.ok(new Client(url, { token: SECRET }));
+  assert.ok(new Client('http://a.test'));
+
+  const proxied = { NODE_USE_ENV_PROXY: '1', HTTP_PROXY: 'http://localhost:3', NO_PROXY: 'a.test, 127.0.0.1' };
+  t.mock.property(process, 'env', proxied);
+  assert.throws(() => new Client(ROME, { token: SECRET }), isRefusal);
+  assert.ok(new Client('127.0.0.1:1', { token: SECRET }));
+  proxied.TINTYPE_ALLOW_HTTP = '1';
+  assert.ok(new Client('http://a.test', { token: SECRET }));
+  assert.deepEqual(seen, []);
+});
+
 test('a token follows no redirect that leaves its node', async (t) => {
   let location;
   const seen = mock(t, (url) => (url === `${OSLO}/v1/status` ? new Response(null, { status: 307, headers: { location } }) : Response.json(1)));

@@ -2,7 +2,7 @@
 
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -54,14 +54,6 @@ export async function startTestnet(...flags) {
       const { name, pid } = current.find((/** @type {any} */ node) => node.http === url);
       process.kill(pid, 'SIGKILL');
       return name;
-    },
-    /** Restarts a node so that it requires tokens also on loopback. @type {(name: string) => Promise<void>} */
-    async requireTokens(name) {
-      const config = join(dir, name, 'tintype.toml');
-      const text = (await readFile(config, 'utf8')).replace(/^require_token.*\n/m, '');
-      await run('testnet', 'kill', name);
-      await writeFile(config, text.replace(/^\[http\]$/m, '$&\nrequire_token = true'));
-      await run('testnet', 'start', name);
     },
     async stop() {
       await run('testnet', 'down');

@@ -103,9 +103,10 @@ export declare class Client {
      * @param {string | URL | (string | URL)[]} [nodes] URLs of nodes. By default the one that the
      *   page comes from. A `USER:PASSWORD@` in one is for its proxy
      * @param {Fresh & { trust?: string, unverified?: boolean, spaceFollowers?: (string | URL)[],
-     *   token?: import('./endpoint.js').Tokens | null }} [options] `trust` is the text of the genesis
+     *   token?: import('./endpoint.js').Tokens | null, allowHttp?: boolean }} [options] `trust` is the text of the genesis
      *   file, or a block as `HEIGHT:HASH`. Answers are verified from there on. Without it, reads fail unless
      *   `unverified` is true. `token` is that of the only node, or an object with one for each URL.
+     *   A token or a password for an `http://` URL of another host needs `allowHttp`.
      *   `spaceFollowers` are those of `nodes` that follow only some spaces. They are as old as their snapshots, so `maxAge` does not apply
      */
     constructor(nodes?: string | URL | (string | URL)[], options?: Fresh & {
@@ -113,6 +114,7 @@ export declare class Client {
         unverified?: boolean;
         spaceFollowers?: (string | URL)[];
         token?: import('./endpoint.js').Tokens | null;
+        allowHttp?: boolean;
     });
     /** One of `nodes` with its token and password. A URL that was added later has none. @type {(url: string) => Endpoint} */
     endpoint(url: string): Endpoint;

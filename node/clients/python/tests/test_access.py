@@ -2,10 +2,10 @@
 
 import base64
 import json
-import re
 import threading
 import time
 import unittest
+import unittest.mock
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from cryptography.hazmat.primitives import serialization
@@ -56,6 +56,20 @@ class WithoutNodes(SecrecyTest):
         for urls, token in [([rome, oslo], SECRET), *wrong]:
             self.assert_refused("token", SECRET, lambda urls, token: Client(*urls, token=token), urls, token)
 
+    def test_no_secret_is_for_plain_http_to_another_host_unless_allowed(self):
+        # A client connects only when it is asked something.
+        hosts = ("192.0.2.1:1", "HTTP://a.localhost", "127.0.0.1.test:1", "[2001:db8::1]:1")
+        for url, token in [*((url, SECRET) for url in hosts), (f"http://localhost:{SECRET}@a.test", None)]:
+            with self.assertRaisesRegex(InputError, r"\(plain_http\).*allow_http") as raised:
+                Client("localhost:1", url, token={url: token})
+            self.assert_hides(raised.exception, SECRET)
+            Client(url, token=token, allow_http=True)
+            with unittest.mock.patch.dict("os.environ", TINTYPE_ALLOW_HTTP="1"):
+                Client(url, token=token)
+        for url in ("https://a.test", "LocalHost:1", "127.8.0.1:1", "[::1]:1", "0.0.0.0:1"):
+            Client(url, token=SECRET)
+        Client("http://a.test")
+
     def test_operations_have_one_spelling(self):
         digits = "ab" * 32
 
@@ -93,13 +107,8 @@ class PrivateChain(unittest.TestCase):
     def setUpClass(cls):
         cls.net = Testnet("--validators", "1", "--private")
         cls.addClassCleanup(cls.net.stop)
-        cls.first_root = cls.net.client().nodes[0].get("/v1/parameters?height=0")["state_root"]
-        config = cls.net.folder / "node0/tintype.toml"
-        text = re.sub(r"(?m)^require_token.*\n", "", config.read_text())
-        cls.net.kill(0)
-        config.write_text(text.replace("[http]\n", "[http]\nrequire_token = true\n"))
-        cls.net.start(0)
         cls.client = cls.client_with("app", "send")
+        cls.first_root = cls.client.nodes[0].get("/v1/parameters?height=0")["state_root"]
 
     @classmethod
     def client_with(cls, name, scope):

@@ -91,13 +91,15 @@ class Client:
         token: str | Mapping[str, str | None] | None = None,
         max_age: float | timedelta = DEFAULT_MAX_AGE_SECONDS,
         unverified: bool = False,
+        allow_http: bool = False,
     ) -> None:
         """`urls` are those of nodes of one chain, such as `localhost:26001`. A `USER:PASSWORD@` in one is for its
         proxy. `token` is that of the only node, or has one for each URL. `max_age` is in seconds. Without `trust`,
-        reads need `unverified=True`, and then return whatever a node says."""
+        reads need `unverified=True`, and then return whatever a node says. A token or a password for an `http://` URL
+        of another host needs `allow_http=True`."""
         if not urls:
             raise InputError("malformed", "give the URL of at least one node")
-        self._choice = NodeChoice(nodes_at(urls, token))
+        self._choice = NodeChoice(nodes_at(urls, token, checked(bool, allow_http, "`allow_http`")))
         self.checker = ProofChecker(trust, self._light_block, self._light_block_or_later)
         self._min_height = checked_height(min_height, "min_height") or 0
         self._floor = HeightFloor(self.checker)

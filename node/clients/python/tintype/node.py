@@ -14,7 +14,7 @@ from functools import lru_cache
 from typing import Any
 from urllib.parse import SplitResult, quote, urlencode, urlsplit
 
-from .credentials import headers_for
+from .credentials import check_plain_http, headers_for
 from .errors import InputError, RefusedError, UnreachableError, bad_answer, error_from
 from .pace import Pace
 from .streams import StreamTimeout
@@ -78,16 +78,16 @@ def _split_login(text: str) -> tuple[SplitResult, str]:
     raise InputError("malformed", "this is not the address of a node", help)
 
 
-def nodes_at(urls: Sequence[str], token: str | Mapping[str, str | None] | None) -> list[Node]:
+def nodes_at(urls: Sequence[str], token: str | Mapping[str, str | None] | None, allow_http: bool) -> list[Node]:
     """`token` is that of the only node, or has one for each URL."""
     if not isinstance(token, Mapping):
         if token is not None and len(set(map(parse_url, urls))) > 1:
             raise InputError("malformed", "each of several nodes needs a token of its own", "give {url: token}")
-        return [Node(url, token=token) for url in urls]
+        return [Node(url, token=token, allow_http=allow_http) for url in urls]
     tokens = {parse_url(url): own for url, own in token.items()}
     if tokens.keys() - set(map(parse_url, urls)):
         raise InputError("malformed", "a token is for a URL that is not among the nodes", "give {url: token}")
-    return [Node(url, token=tokens.get(parse_url(url))) for url in urls]
+    return [Node(url, token=tokens.get(parse_url(url)), allow_http=allow_http) for url in urls]
 
 
 @lru_cache(maxsize=1)
@@ -106,11 +106,13 @@ class Node:
     """Sends requests to one node. Many threads can share it, and it uses connections again. It
     follows no redirect."""
 
-    def __init__(self, url: str, *, token: str | None = None) -> None:
+    def __init__(self, url: str, *, token: str | None = None, allow_http: bool = False) -> None:
         self._idle: list[http.client.HTTPConnection] = []
         self._process = os.getpid()
         self._parts, login = _split_login(url)
         self._secrets = headers_for(login, token)
+        if self._secrets and not allow_http:
+            check_plain_http(self._parts)
         self.url = self._parts.geturl()
         ca_file = os.environ.get("TINTYPE_CA_FILE")
         self._tls = _trusting(ca_file) if ca_file and self._parts.scheme == "https" else None
