@@ -81,7 +81,8 @@ def distant(program: Path, prepared: Path | None = None) -> Iterator[tuple[Chain
         else:
             payer = first("keys add payer --dir client")["address"]
             folders = " ".join(f"{host.folder}/node" for host in validators)
-            first(f"genesis {folders} --account payer={payer}=1000000000000 --dir client")
+            access = first.host.program(program).open_option()
+            first(f"genesis {folders} {access} --account payer={payer}=1000000000000 --dir client")
         for host in validators:
             start(host, program)
         for host in validators:

@@ -67,7 +67,7 @@ class Site:
         return str(found[0])
 
 
-def begin(validators: Sequence[Site], options: str = "") -> None:
+def begin(validators: Sequence[Site], options: str = "--open") -> None:
     first = validators[0]
     first.program(f"genesis {' '.join(str(one.folder) for one in validators)} {options}")
     for one in validators:

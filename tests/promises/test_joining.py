@@ -64,7 +64,7 @@ class Joining(unittest.TestCase):
             host.run(["ip", "-batch", "-"], stdin="\n".join(lines))
         paris, lima = (host.program(binary()) for host in hosts)
         paris("init --dir node --listen 0.0.0.0:26000")
-        paris("genesis node")
+        paris("genesis node --open")
         hosts[0].spawn([paris.binary, "node", "--dir", "node"])
         paris("status --ready --wait 60 --dir node")
         invited = paris("invite --dir node")

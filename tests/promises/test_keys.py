@@ -132,7 +132,7 @@ class NewSigners(Scene):
         options = addresses(program, ["plain", "main", "vault"])
         keys = {node: program(f"init --dir {node} {line}")["public_key"] for node, line in options.items()}
         payer = program("keys add payer --dir plain")["address"]
-        program(f"genesis plain --account payer={payer}=1000 --new-address")
+        program(f"genesis plain --open --account payer={payer}=1000 --new-address")
         address = f"127.0.0.1:{program.reserve_ports()}"
         for node in ("main", "vault"):
             program.write(f"{node}/genesis.json", program.read("genesis.json"))

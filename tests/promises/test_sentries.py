@@ -3,6 +3,7 @@
 import re
 import shutil
 import unittest
+from itertools import product
 
 from harness.program import binary, eventually, request, sandbox, stop, text_of
 from harness.runbooks import Section
@@ -28,9 +29,14 @@ class Sentries(unittest.TestCase):
 
     def init(self, name, line):
         line = re.sub(r" --http \S+", "", line)
-        self.program(f"{line} --dir {name} --listen {self.address(name)} --http 127.0.0.1:{self.ports[name] + 1}")
+        line = re.sub(r" --tls-\w+ \S+", "", line)
+        line += f" --dir {name} --listen {self.address(name)} --http 127.0.0.1:{self.ports[name] + 1}"
+        done = self.program.execute(f"--json {line}")
+        self.assertEqual(done.returncode, 0, done)
+        (self.program.folder / f"{name}.json").write_bytes(done.stdout)
+        return done.stderr.decode()
 
-    def start(self, sentry_of, protocol=None):
+    def start(self, sentry_of, protocol=None, is_private=False):
         """Starts the validators, the sentries that `sentry_of` gives them, and an API node."""
         program, sentries = self.program, sorted(set(sentry_of.values()))
         for name, sentry in sentry_of.items():
@@ -38,17 +44,24 @@ class Sentries(unittest.TestCase):
             self.init(name, arguments(SENTRIES, "tintype init --name paris ", changes))
         treasury = program("keys add treasury --dir api")["address_text"]
         program("keys add erin --dir api")
-        program(f"genesis {' '.join(VALIDATORS)} --account treasury={treasury}=1000000")
-        if protocol:
-            for file in ("genesis.json", *(f"{name}/genesis.json" for name in VALIDATORS)):
-                program.write(file, program.read(file) | {"protocol_version": protocol})
         public = {f"192.0.2.{n + 1}:26000": self.address(sentries[n % len(sentries)]) for n in range(4)}
         for sentry in sentries:
             own = ",".join(self.address(name) for name in VALIDATORS if sentry_of[name] == sentry)
             changes = {"paris-sentry": sentry, "10.0.0.1:26000": own} | public
             self.init(sentry, arguments(SENTRIES, "tintype init --name paris-sentry", changes))
-        self.init("api", arguments(API_NODES, "tintype init", dict(list(public.items())[:2])))
-        return {name: program.start_node(name) for name in (*sentries, *VALIDATORS, "api")}
+        line = arguments(SENTRIES, "tintype genesis", {"ADDRESS": treasury})
+        program(line if is_private else re.sub(r" --member \S+", "", line) + " --open")
+        genesis = program.read("genesis.json") | ({"protocol_version": protocol} if protocol else {})
+        for folder in (".", *VALIDATORS, *sentries):
+            program.write(f"{folder}/genesis.json", genesis)
+        advice = self.init("api", arguments(API_NODES, "tintype init", dict(list(public.items())[:2])))
+        processes = {name: program.start_node(name) for name in (*sentries, *VALIDATORS, "api")}
+        approvals = re.findall(r"tintype (tx member add \w+)", advice)
+        self.assertEqual(len(approvals), is_private, advice)
+        for line, name in product(approvals, VALIDATORS[:3]):
+            program(f"status {name} --ready --wait 120 --dir {name}")
+            program(f"{line} --dir {name}")
+        return processes
 
     def await_tolerance(self, name, spare, absent=()):
         """Fails at once if the node claims more."""
@@ -68,11 +81,11 @@ class Sentries(unittest.TestCase):
         return eventually(f"{name} is healthy", lambda: [text_of(self.program, line) for line in lines])
 
     def pay(self):
-        line = arguments(API_NODES, "tintype tx", {"http://192.0.2.9:26001": self.program.url("api")})
+        line = arguments(API_NODES, "tintype tx")
         self.assertEqual(self.program(f"{line} --dir api")["status"], "committed")
 
     def test_the_chain_survives_one_of_four_sentries_and_each_node_says_so(self):
-        processes = self.start({name: f"{name}-sentry" for name in VALIDATORS})
+        processes = self.start({name: f"{name}-sentry" for name in VALIDATORS}, is_private=True)
         for name in processes:
             self.await_tolerance(name, 1)
         for name in ("paris", "paris-sentry", "api"):

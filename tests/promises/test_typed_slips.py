@@ -181,8 +181,13 @@ class WithUnit(Refusals):
 class Governance(Refusals):
     def test_a_private_chain_has_no_deposits_and_opens_once_it_has(self):
         program = self.program
-        program(f"genesis v={SecretKey.create().public_key_bech32} --private --out private.json")
-        self.assertEqual(program.read("private.json")["parameters"]["entry_deposit"], 0)
+        line = f"genesis v={SecretKey.create().public_key_bech32}"
+        for name, option, wanted in (("plain", "", ([], 0)), ("a", "--private", ([], 0)), ("b", "--open", (None, 1))):
+            self.assertEqual(program(f"{line} {option} --out {name}.json")["private"], option != "--open")
+            genesis = program.read(f"{name}.json")
+            self.assertEqual((genesis.get("members"), genesis["parameters"]["entry_deposit"]), wanted)
+        for options in ("--open --private", f"--open --member {SecretKey.create().public_key_bech32}", "--protocol 9"):
+            self.assertIn("--open", str(program(f"{line} {options}", 2)["error"]))
         program.start_testnet("--validators 1 --private --unit EUR --decimals 2")
         self.addCleanup(program, "testnet down")
         self.assertEqual(self.parameters()["entry_deposit"], 0)

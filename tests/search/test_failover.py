@@ -345,7 +345,7 @@ class OtherPlaces(Users):
         [host] = self.enterContext(network(["host"]))
         program, account = host.program(binary()), new_address()
         program("init --dir node --listen 127.0.0.1:26000 --http [::1]:80")
-        program(f"genesis node --account rich={account}=5 --new-address")
+        program(f"genesis node --open --account rich={account}=5 --new-address")
         self.make_desk(program, "node/genesis.json")
         host.spawn([program.binary, "node", "--dir", "node"])
         program("status --ready --wait 60 --dir node")

@@ -23,6 +23,7 @@ use ledger::{
     genesis::{Generated, Genesis, GenesisAccount, GenesisValidator, PROTOCOL_VERSION, Parameters},
     hash::Address,
     keys::{PublicKey, SecretKey},
+    protocol::Rules,
     store::disk::write_atomic,
     text::secrets::concealed,
     units::{Amount, Power},
@@ -68,11 +69,14 @@ pub struct GenesisArgs {
     /// Protocol version that the chain begins with
     #[arg(long, value_name = "N", default_value_t = PROTOCOL_VERSION, value_parser = crate::output::version::parse_protocol)]
     pub protocol: u32,
-    /// Accept only validators and members as peers, and require tokens off loopback. Entries cost no deposit
+    /// Accept only validators and members as peers, and require tokens. Entries cost no deposit [default]
     #[arg(long)]
     pub private: bool,
-    /// Public key of another node that may connect (repeatable)
-    #[arg(long = "member", value_name = "KEY", requires = "private")]
+    /// Let any node that has the genesis connect and copy the chain. Entries cost a deposit
+    #[arg(long, conflicts_with_all = ["private", "members"])]
+    pub open: bool,
+    /// Another node that may connect, such as a sentry: its folder, a file with the output of `init --json`, or its public key (repeatable)
+    #[arg(long = "member", value_name = "NODE")]
     pub members: Vec<String>,
     /// Output file; the genesis is also copied to the given node folders
     #[arg(long, default_value = "genesis.json", value_name = "FILE")]
@@ -118,13 +122,13 @@ pub fn run(context: &Context, args: &GenesisArgs) -> Result {
         accounts.extend(accounts_file::read(file, context, &options, &is_taken)?);
     }
     refuse_mixed_up(&validators, &accounts)?;
-    let members = args.members.iter().map(|text| typed.validator_key(text));
+    let members = args.members.iter().map(|text| member(text, &mut typed));
     let members = members.collect::<Result<_>>()?;
     let mut parameters = Parameters::default();
     if let Some(interval) = args.snapshot_interval {
         parameters.snapshot_interval = interval;
     }
-    if args.private {
+    if !args.open {
         parameters.entry_deposit = Amount(0);
     }
     let genesis = Genesis {
@@ -136,13 +140,16 @@ pub fn run(context: &Context, args: &GenesisArgs) -> Result {
         accounts,
         generated: args.entries.map(Generated::of),
         continues: None,
-        members: args.private.then_some(members),
+        members: (!args.open).then_some(members),
     };
+    if !args.open && Rules::of(args.protocol).is_ok_and(|rules| !rules.controls_access) {
+        let message = format!("protocol {} has no private chains", args.protocol);
+        return Err(Failure::usage(message)
+            .help("leave out --protocol, or pass --open to let any node copy the chain"));
+    }
     genesis.check().map_err(|e| Failure::usage(e.to_string()))?;
-    let folders = args
-        .validators
-        .iter()
-        .filter(|text| Path::new(text).is_dir());
+    let nodes = args.validators.iter().chain(&args.members);
+    let folders = nodes.filter(|text| Path::new(text).is_dir());
     let mut files: Vec<PathBuf> = folders.map(|f| NodeDir::new(f).genesis_file()).collect();
     files.retain(|file| *file != args.out);
     files.push(args.out.clone());
@@ -176,13 +183,20 @@ fn print(context: &Context, genesis: &Genesis, files: &[PathBuf]) {
         "chain_id": chain_id,
         "chain_name": genesis.chain_name,
         "validators": genesis.validators.len(),
+        "private": genesis.members.is_some(),
+        "members": genesis.members.as_ref().map_or(0, Vec::len),
         "accounts": genesis.accounts.len(),
         "entries": genesis.generated.map_or(0, |generated| generated.count),
         "files": written,
     });
+    let access = match genesis.members {
+        Some(_) => "private: only validators and members can connect, and apps need tokens",
+        None => "open: any node that has the genesis can copy the chain",
+    };
     context.out.result(&document, || {
         fields(&[
             ("chain", chain_id.to_string()),
+            ("access", access.into()),
             ("files", written.join(", ")),
             (
                 "next",
@@ -220,6 +234,18 @@ fn validator(text: &str, typed: &mut TypedIdentities<'_>) -> Result<GenesisValid
         public_key,
         power: Power(1),
     })
+}
+
+/// The key with which a node connects. With a signer, that is not the validator's key.
+fn member(text: &str, typed: &mut TypedIdentities<'_>) -> Result<PublicKey> {
+    let path = Path::new(text);
+    if path.is_dir() {
+        return Ok(NodeDir::new(path).key()?.public_key());
+    }
+    if path.exists() || is_stdin(path) {
+        return Ok(read_identity(path)?.public_key);
+    }
+    typed.validator_key(text)
 }
 
 fn refuse_other_form(name: &str, own: &SecretKey, given: PublicKey) -> Result {

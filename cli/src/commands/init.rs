@@ -14,7 +14,11 @@ use crate::{
     },
     testnet::network_config::peer_id,
 };
-use ledger::{keys::SecretKey, store::disk::write_atomic};
+use ledger::{
+    genesis::Genesis,
+    keys::{PublicKey, SecretKey},
+    store::disk::write_atomic,
+};
 use node::config::{NodeDir, read_genesis};
 
 pub fn run(context: &Context, args: &InitArgs) -> Result {
@@ -77,7 +81,29 @@ pub fn run(context: &Context, args: &InitArgs) -> Result {
             ("next", next_step(&dir)),
         ])
     });
+    if let Some(advice) = dir
+        .genesis()
+        .ok()
+        .and_then(|genesis| admission(&genesis, public_key))
+    {
+        context.out.note(&advice);
+    }
     Ok(())
+}
+
+/// How a node gets into a private chain whose genesis does not list it. Validators that reach each
+/// other only through sentries cannot approve those, so the genesis must list sentries.
+fn admission(genesis: &Genesis, key: PublicKey) -> Option<String> {
+    let is_validator = genesis.validators.iter().any(|one| one.public_key == key);
+    if is_validator || genesis.members.as_ref()?.contains(&key) {
+        return None;
+    }
+    let key = key.to_bech32();
+    Some(format!(
+        "The chain is private, and its genesis does not list this node. To admit it, more than two thirds of the validators run:\n\n  \
+         tintype tx member add {key}\n\n\
+         If the chain cannot begin without this node, as with a sentry, make the genesis again with `--member {key}`."
+    ))
 }
 
 /// A validator that needs no other one has nobody to ask whether its chain has begun.

@@ -296,7 +296,10 @@ If it is interrupted, run it again. Then start the node with `tintype node`.")]
     #[command(after_help = "\
 Examples:
   tintype genesis paris/ rome/ oslo/ bern/   # folders created by `tintype init`
-  tintype genesis paris=PUBLIC_KEY rome=PUBLIC_KEY --account treasury=ADDRESS=1000000 --out genesis.json")]
+  tintype genesis paris=PUBLIC_KEY rome=PUBLIC_KEY --account treasury=ADDRESS=1000000 --out genesis.json
+  tintype genesis paris.json rome.json --member paris-sentry.json --member rome-sentry.json
+
+The chain is private, unless you pass --open.")]
     Genesis(GenesisArgs),
     /// Run a node
     #[command(after_help = "\

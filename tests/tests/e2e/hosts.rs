@@ -62,7 +62,7 @@ fn a_chain_is_created_and_run_without_the_launcher() {
     }
     let alice = laptop.ok("keys add alice");
     let chain = laptop.ok(&format!(
-        "genesis {} --account alice={}=1000 --out {}/genesis.json",
+        "genesis {} --open --account alice={}=1000 --out {}/genesis.json",
         folders.join(" "),
         text(&alice, "address_text"),
         folders[0]

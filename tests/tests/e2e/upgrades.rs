@@ -259,7 +259,7 @@ fn a_node_waits_for_the_genesis_time_and_says_so() {
     net.ok(&format!(
         "init --dir {dir} --listen /ip4/127.0.0.1/tcp/0 --http 127.0.0.1:0"
     ));
-    net.ok(&format!("genesis {dir} --out {dir}.json"));
+    net.ok(&format!("genesis {dir} --open --out {dir}.json"));
     let file = folder.join("genesis.json");
     let mut genesis = Genesis::from_json(&fs::read(&file).unwrap()).unwrap();
     assert_eq!(genesis.protocol_version, NEWEST);

@@ -177,7 +177,7 @@ def create_nodes(program: Program, nodes: Cluster, genesis_options: str) -> None
     addresses = {name: program(f"keys add {name} --dir .")["address"] for name in BALANCES}
     accounts = " ".join(f"--account {name}={addresses[name]}={balance}" for name, balance in BALANCES.items())
     folders = " ".join(f"{host.folder}/node" for host in nodes.validators)
-    program(f"genesis {folders} {accounts} {genesis_options} --dir .")
+    program(f"genesis {folders} {accounts} {program.open_option()} {genesis_options} --dir .")
     for host in (*nodes.followers, *nodes.newcomers):
         shutil.copy(program.folder / "genesis.json", host.folder / "node")
 

@@ -155,6 +155,10 @@ class Program:
         (newest,) = re.findall(r"chain protocols \d+ to (\d+)", text_of(self, "--version"))
         return int(newest)
 
+    def open_option(self) -> str:
+        """What `genesis` needs to make an open chain. Releases up to 0.1.7 need nothing, and refuse `--open`."""
+        return "--open" if "--open" in text_of(self, "genesis --help") else ""
+
     def read(self, name: str) -> Any:
         return json.loads((self.folder / name).read_text())
 

@@ -47,7 +47,7 @@ class Network:
             hurry(program, node)
         validators = " ".join(f"{node}={self.keys[node].public_key_bech32}" for node in powers if powers[node])
         accounts = " ".join(f"--account of-{name}={key.address_bech32}=1000000" for name, key in self.keys.items())
-        program(f"genesis {validators} {accounts} --out {self.genesis}")
+        program(f"genesis {validators} {accounts} {program.open_option()} --out {self.genesis}")
         genesis = program.read(self.genesis)
         genesis["parameters"] |= {"snapshot_interval": LAST_VALID} | parameters
         for validator in genesis["validators"]:
