@@ -8,7 +8,7 @@ use crate::{
     },
     nodes::context::Context,
     output::table::{fields, table},
-    testnet::Testnet,
+    testnet::{Testnet, create::make_dir, lock::lock_testnet},
 };
 use clap::Subcommand;
 use client::{Client, api, paths};
@@ -70,14 +70,17 @@ pub enum KeysCommand {
         /// File from `keys export`, or an Ed25519 key from OpenSSL or ssh-keygen, or the PKCS #11 URI of one; `-` reads standard input
         file: PathBuf,
     },
-    /// Print the secret seed of a key, or write it to a file that only you can read
+    /// Print a secret key, or write it to a file that only you can read
     ///
-    /// A key that has replaced another one is exported with its account.
+    /// A key with a passphrase stays encrypted. A key that has replaced another one is exported with its account.
     Export {
         /// Name of the key
         name: String,
         /// Output file [default: standard output]
         file: Option<PathBuf>,
+        /// Export a key that has a passphrase as its unencrypted seed
+        #[arg(long)]
+        plain: bool,
     },
 }
 
@@ -169,7 +172,9 @@ pub fn run(context: &Context, command: &KeysCommand) -> Result {
             })?;
             show(context, &names, &name)
         }
-        KeysCommand::Export { name, file } => export(context, &names, name, file.as_deref()),
+        KeysCommand::Export { name, file, plain } => {
+            export(context, &names, name, file.as_deref(), *plain)
+        }
     }
 }
 
@@ -237,8 +242,7 @@ fn free_file(names: &Names, name: &str) -> Result<PathBuf> {
 
 fn store(context: &Context, (name, file): (&str, &Path), key: &SecretKey, text: &str) -> Result {
     if let Some(dir) = file.parent() {
-        std::fs::create_dir_all(dir)
-            .map_err(|e| Failure::io("cannot create the folder", dir, &e))?;
+        make_dir(dir)?;
     }
     create_key_file(file, key, text)?;
     publish_name(context);
@@ -249,7 +253,8 @@ fn store(context: &Context, (name, file): (&str, &Path), key: &SecretKey, text: 
 
 /// The key is stored, so nothing may fail the command now.
 fn publish_name(context: &Context) {
-    if let Err(failure) = Testnet::at(&context.dir).publish_accounts() {
+    let testnet = Testnet::at(&context.dir);
+    if let Err(failure) = lock_testnet(&testnet).and_then(|_lock| testnet.publish_accounts()) {
         let note = format!("warning: the explorer cannot show this name: {failure}");
         context.out.note(&note);
     }
@@ -313,10 +318,7 @@ fn import(names: &Names, file: &Path) -> Result<(SecretKey, Zeroizing<String>)> 
             Err(Failure::failed("key_malformed", message)
                 .help("`tintype keys export NAME FILE` creates a key file"))
         }
-        None => {
-            let passphrase = source.is_protected().then(|| passphrase::of_key(file).ok());
-            text_of(&key, passphrase.flatten()).map(|text| (key, text))
-        }
+        None => text_of(&key, passphrase_of(&source, file)?).map(|text| (key, text)),
     }
 }
 
@@ -340,28 +342,44 @@ fn exported_text(
     Ok(Zeroizing::new(document.to_string()))
 }
 
-fn export(context: &Context, names: &Names, name: &str, file: Option<&Path>) -> Result {
-    let key = names.secret(name)?;
+fn export(
+    context: &Context,
+    names: &Names,
+    name: &str,
+    file: Option<&Path>,
+    plain: bool,
+) -> Result {
+    let source = names.file_of(name)?;
+    let stored = KeyFile::read(&source)?;
+    let key = stored.open(&passphrase::of_key)?;
+    let passphrase = passphrase_of(&stored, &source)?.filter(|_| !plain);
+    let is_encrypted = passphrase.is_some();
+    let text = exported_text(name, &key, passphrase)?;
     let mut document = json!(KeyInfo::of(name, &key));
     if let Some(file) = file.filter(|file| !is_stdin(file)) {
-        let source = names.file_of(name)?;
-        let passphrase = KeyFile::read(&source)?
-            .is_protected()
-            .then(|| passphrase::of_key(&source).ok());
-        create_key_file(
-            file,
-            &key,
-            &exported_text(name, &key, passphrase.flatten())?,
-        )?;
+        create_key_file(file, &key, &text)?;
         let file = file.display().to_string();
         document["file"] = json!(file);
         context.out.result(&document, || {
+            if is_encrypted {
+                return format!("exported {name} to {file}, encrypted with its passphrase");
+            }
             format!("exported {name} to {file}; anyone who can read this file can sign as {name}")
         });
         return Ok(());
     }
-    document["seed"] = json!(*text_of(&key, None)?);
-    let text = exported_text(name, &key, None)?;
+    if is_encrypted {
+        document["encrypted_key"] = json!(*text);
+    } else {
+        document["seed"] = json!(*text_of(&key, None)?);
+    }
     context.out.result(&document, || text.to_string());
     Ok(())
+}
+
+/// The passphrase that has opened a key file, if that is encrypted.
+fn passphrase_of(key: &KeyFile, file: &Path) -> Result<Option<Zeroizing<String>>> {
+    let is_encrypted = key.is_protected() && key.device_uri().is_none();
+    let passphrase = is_encrypted.then(|| passphrase::of_key(file)).transpose();
+    passphrase.map_err(|error| Failure::failed("key_locked", error.to_string()))
 }

@@ -79,5 +79,5 @@ fn save_new(file: &Path, bytes: &[u8]) -> io::Result<()> {
     new.write_all(bytes)?;
     new.as_file().sync_all()?;
     new.persist_noclobber(file)?;
-    Ok(())
+    std::fs::File::open(file.parent().unwrap_or(file))?.sync_all()
 }

@@ -14,12 +14,14 @@ use std::time::{Duration, Instant};
 /// How long the first block may take with a small initial state. See [`process::with_genesis_time`].
 pub const FIRST_BLOCK_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Starts the nodes of an existing testnet in the background, and waits until they are ready.
+/// Starts the nodes of an existing testnet in the background, and waits until they are ready. The
+/// caller holds the lock on the testnet.
 ///
 /// # Errors
 /// If a node does not start, or no block is committed in time.
 pub fn start_in_background(context: &Context, testnet: &Testnet) -> Result {
-    let _lock = LauncherLock::acquire(testnet)?;
+    // Holding it would make `testnet down` interrupt this command.
+    drop(LauncherLock::acquire(testnet)?);
     let members = testnet.members()?;
     let never = || false;
     launch::start(context.out, testnet, &members, None, &never)?;

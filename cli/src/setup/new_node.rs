@@ -9,7 +9,10 @@ use clap::Args;
 use ledger::{
     hash::Address,
     keys::PublicKey,
-    store::{disk::names, volume},
+    store::{
+        disk::{create_dir, names},
+        volume,
+    },
 };
 use node::config::NodeDir;
 use serde::{Deserialize, Serialize};
@@ -63,8 +66,7 @@ pub fn folder(context: &Context) -> Result<NodeDir> {
 /// Creates the folder and runs `fill`. If that fails, the files that it has added are removed.
 pub fn all_or_nothing<T>(dir: &NodeDir, fill: impl FnOnce() -> Result<T>) -> Result<T> {
     let existed = dir.path().exists();
-    std::fs::create_dir_all(dir.path())
-        .map_err(|e| Failure::io("cannot create the folder", dir.path(), &e))?;
+    create_dir(dir.path())?;
     let before = content_with_hidden(dir)?;
     let had_wal = has_wal(dir)?;
     fill().inspect_err(|_| {

@@ -40,6 +40,7 @@ pub fn start(
     launcher_lock: Option<&Path>,
     is_interrupted: &dyn Fn() -> bool,
 ) -> Result<Children> {
+    saved::refuse_unfinished_load(testnet)?;
     process::wait_for_killed(members);
     if let Some(first) = members.first() {
         thread_limit::check_nodes(members.len(), process::pool_threads(first))?;
@@ -88,7 +89,6 @@ pub fn check_versions(members: &[Member]) -> Result {
 
 /// Recreates missing files of nodes that have only their key left, and tells the user.
 pub fn restore_missing_files(out: Output, testnet: &Testnet, members: &[Member]) -> Result {
-    let _lock = lock::lock_testnet(testnet)?;
     for member in members {
         let created = create::restore_missing_files(testnet, member)?;
         if !created.is_empty() {
@@ -139,7 +139,6 @@ fn start_once(
 
 /// Makes sure that the nodes to start have free ports, and updates the peer lists of all nodes.
 fn assign_ports(out: Output, testnet: &Testnet, members: &[Member]) -> Result {
-    let _lock = lock::lock_testnet(testnet)?;
     if let Some(note) = twin::find(testnet)? {
         network_config::move_to_free_ports(testnet)?;
         out.note(&note);

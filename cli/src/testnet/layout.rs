@@ -116,8 +116,6 @@ impl Layout {
     pub(super) fn configure(&self, config: &mut Config) {
         let is_sentry = self.is_sentry(&config.name);
         config.p2p.discovery &= !is_sentry && self.sentry_of(&config.name).is_none();
-        // A validator that returns can get the blocks that it has missed only from its sentry.
-        config.sync.backfill |= is_sentry;
     }
 }
 

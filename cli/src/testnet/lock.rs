@@ -4,10 +4,19 @@
 //! exclusively while it runs in the foreground. Each of its nodes waits for a shared lock on the same file. The kernel releases the lock
 //! when the launcher ends for any reason, and the nodes then stop.
 //!
-//! The lock on the testnet's folder itself is held briefly while a node is added, or while ports are assigned.
+//! A command that changes a testnet locks the testnet's folder before it reads anything, and keeps the lock until it is done. The functions
+//! that it calls take no lock. Only a command that waits for long releases the lock meanwhile: a launcher in the foreground, and `add` and
+//! `resync` while their node syncs, which may need a `heal` or a `start`. No node inherits the lock, because Rust opens all files with
+//! `O_CLOEXEC`.
+//!
+//! The lock on the folder is taken before the launcher lock. A launcher that stops takes them in the other order, which cannot deadlock
+//! because nobody waits long for the launcher lock.
 
-use super::Testnet;
-use crate::failure::{Failure, Result};
+use super::{Testnet, process::interrupted};
+use crate::{
+    failure::{Failure, Result},
+    output::observer::NOTES,
+};
 use node::{config::is_same_file, platform::Process};
 use rustix::{
     fs::{FlockOperation, flock},
@@ -17,6 +26,7 @@ use serde::{Deserialize, Serialize};
 use std::{
     fs::{File, OpenOptions},
     io::{Seek, Write},
+    os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
@@ -24,7 +34,9 @@ use std::{
 /// How long to wait for a launcher that is just ending.
 const ACQUIRE_TIMEOUT: Duration = Duration::from_millis(800);
 /// How long other commands may hold the lock on the folder.
-const CHANGE_TIMEOUT: Duration = Duration::from_secs(30);
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(600);
+/// A longer wait for that lock is explained to the user.
+const SILENT_WAIT: Duration = Duration::from_secs(1);
 const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The launcher lock. Released when dropped.
@@ -87,26 +99,59 @@ impl LauncherLock {
     }
 }
 
-/// Locks the testnet's folder while the returned guard lives, so that no other command adds nodes or assigns ports. The lock is on the
-/// folder itself, so it leaves no file behind.
+/// The lock on a testnet's folder. It leaves no file behind, and is released when dropped.
+#[must_use = "the testnet is locked only while this lives"]
+#[derive(Debug)]
+pub struct TestnetLock(#[expect(dead_code, reason = "only held until it is dropped")] File);
+
+/// Waits until no other command changes the testnet, and keeps others from doing so.
 ///
 /// # Errors
 /// `busy` if another command holds the lock for too long.
-pub fn lock_testnet(testnet: &Testnet) -> Result<File> {
-    let dir = testnet.dir();
-    let folder = File::open(dir).map_err(|e| Failure::io("cannot open", dir, &e))?;
-    match lock_within(&folder, CHANGE_TIMEOUT) {
-        Ok(()) => Ok(folder),
-        Err(Errno::WOULDBLOCK) => {
-            let message = format!(
-                "another command has been changing the nodes of {} for {} s",
-                dir.display(),
-                CHANGE_TIMEOUT.as_secs()
-            );
-            Err(Failure::failed("busy", message)
-                .help("wait until it is done, or stop it, and try again"))
+pub fn lock_testnet(testnet: &Testnet) -> Result<TestnetLock> {
+    lock_testnet_unless(testnet, &|| false)
+}
+
+/// Like [`lock_testnet`], for a command that handles Ctrl-C itself.
+pub fn lock_testnet_unless(
+    testnet: &Testnet,
+    is_interrupted: &dyn Fn() -> bool,
+) -> Result<TestnetLock> {
+    let (dir, begun, mut has_told) = (testnet.dir(), Instant::now(), false);
+    let shown = dir.display();
+    let identity = |found: std::fs::Metadata| (found.dev(), found.ino());
+    loop {
+        let folder = File::open(dir).map_err(|e| Failure::io("cannot open", dir, &e))?;
+        match lock_within(&folder, RETRY_INTERVAL) {
+            // The folder may have been deleted or replaced since it was opened.
+            Ok(()) if folder.metadata().map(identity).ok() != dir.metadata().map(identity).ok() => {
+            }
+            Ok(()) => return Ok(TestnetLock(folder)),
+            Err(Errno::WOULDBLOCK) => {}
+            Err(e) => return Err(Failure::io("cannot lock", dir, &e.into())),
         }
-        Err(e) => Err(Failure::io("cannot lock", dir, &e.into())),
+        if is_interrupted() {
+            return Err(interrupted());
+        }
+        if begun.elapsed() > CHANGE_TIMEOUT {
+            let seconds = CHANGE_TIMEOUT.as_secs();
+            let message = format!("another command has been changing {shown} for {seconds} s");
+            return Err(Failure::failed("busy", message)
+                .help("wait until it is done, or stop it, and try again"));
+        }
+        if begun.elapsed() > SILENT_WAIT && !has_told {
+            NOTES.note(&format!("waiting for another command that changes {shown}"));
+            has_told = true;
+        }
+    }
+}
+
+impl TestnetLock {
+    /// Lets other commands change the testnet while `wait` runs.
+    pub fn released_during(self, testnet: &Testnet, wait: impl FnOnce() -> Result) -> Result<Self> {
+        drop(self);
+        wait()?;
+        lock_testnet(testnet)
     }
 }
 

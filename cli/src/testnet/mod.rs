@@ -9,15 +9,17 @@
 //!   sentries.json  each validator's sentry, if it has one, see [`layout`]
 //!   removed.json   the names and ports of the nodes that were removed
 //!   launcher.lock  held by the launcher while it runs in the foreground
+//!   unfinished-load  exists while a load has replaced only a part of the data
 //!   node0/ ...     one folder per node, recognised by its tintype.toml or by its key (a lost node may have only that left)
 //!   saved/NAME/    saved copies, see [`saved`]
 //!   .new/          staging folder for a new testnet; its content replaces the above when it is complete
 //! ```
 //!
 //! The folders alone determine which nodes exist. Whether a node is running follows from a lock in its folder. The
-//! testnet's folder is locked while nodes are added, or while their ports and peers are changed.
+//! testnet's folder is locked by each command that changes it, see [`lock`].
 
 pub mod accounts;
+pub mod blocks;
 pub mod copy;
 pub mod create;
 pub(crate) mod fork;
@@ -49,6 +51,7 @@ use std::{
 /// The testnet's folder if neither `--dir` nor `TINTYPE_DIR` is given.
 pub const DEFAULT_DIR: &str = "./testnet";
 const REMOVED_FILE: &str = "removed.json";
+const UNFINISHED_LOAD_FILE: &str = "unfinished-load";
 const STAGING: &str = ".new";
 /// Where a migration keeps the original files.
 pub const ORIGINALS: &str = "protocol-2";
@@ -58,7 +61,9 @@ const CLIENT_SETTINGS_FILE: &str = "client.toml";
 const NEWEST_BLOCK_FILE: &str = "newest-block.json";
 const OWN_FOLDERS: [&str; 5] = ["keys", SENDING, STAGING, ORIGINALS, saved::SAVED];
 /// A file that ends in `.new` is left by a crash while it is written.
-const OWN_FILES: [&str; 15] = [
+const OWN_FILES: [&str; 17] = [
+    UNFINISHED_LOAD_FILE,
+    "unfinished-load.new",
     CLIENT_SETTINGS_FILE,
     NEWEST_BLOCK_FILE,
     REMOVED_FILE,

@@ -3,7 +3,6 @@
 use super::{
     Member, Testnet,
     layout::Layout,
-    lock,
     ports::{self, Ports},
 };
 use crate::failure::{Failure, Result};
@@ -176,7 +175,7 @@ pub(super) fn outside_peer(members: &[Member]) -> Result<Option<(String, String)
     Ok(None)
 }
 
-/// Gives all nodes ports that none of them has. The caller holds the lock on the testnet.
+/// Gives all nodes ports that none of them has.
 pub(super) fn move_to_free_ports(testnet: &Testnet) -> Result {
     let members = configured_members(testnet)?;
     let pairs = ports::choose(members.len(), &reserved_ports(testnet)?)?;
@@ -214,8 +213,7 @@ pub fn ensure_free_ports(
 ///
 /// # Errors
 /// `port_taken` if one of the ports is in use. Nothing is changed then.
-pub fn move_to_ports(testnet: &Testnet, members: &[Member], base: u16) -> Result<bool> {
-    let _lock = lock::lock_testnet(testnet)?;
+pub fn move_to_ports(members: &[Member], base: u16) -> Result<bool> {
     let pairs = ports::from_base(members.len(), base)?;
     let mut moved = false;
     for (member, pair) in members.iter().zip(pairs) {
@@ -248,9 +246,9 @@ mod tests {
         dir.write_config(&Config::named("node0")).unwrap();
         let members = testnet.members().unwrap();
         let base = ports::choose(1, &BTreeSet::new()).unwrap()[0].p2p;
-        assert!(move_to_ports(&testnet, &members, base).unwrap());
+        assert!(move_to_ports(&members, base).unwrap());
         assert!(
-            !move_to_ports(&testnet, &members, base).unwrap(),
+            !move_to_ports(&members, base).unwrap(),
             "the ports are unchanged"
         );
         let moved = configured_ports(&dir.config().unwrap()).unwrap();

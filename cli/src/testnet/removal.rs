@@ -1,6 +1,6 @@
 //! Deletes stopped nodes, and whatever else in the testnet's folder names them.
 
-use super::{REMOVED_FILE, Testnet, layout::Layout, lock, network_config, remove};
+use super::{REMOVED_FILE, Testnet, layout::Layout, network_config, remove};
 use crate::failure::Result;
 use client::api::TestnetFault;
 use ledger::store::disk::write_atomic;
@@ -27,7 +27,6 @@ fn record_removal(testnet: &Testnet, name: &str) -> Result {
 }
 
 pub fn delete_nodes(testnet: &Testnet, names: &[String]) -> Result {
-    let _lock = lock::lock_testnet(testnet)?;
     let mut layout = Layout::of(testnet)?;
     let mut faults = testnet.faults()?;
     for name in names {

@@ -18,7 +18,7 @@ use crate::{
         view::{fault_text, has_diverged_validator, tolerance_verdict},
     },
     output::table::{table, visible},
-    testnet::{Member, Testnet, create::now, saved::last_block},
+    testnet::{Member, Testnet, blocks::last_block, create::now},
 };
 use causes::Causes;
 use client::api::Absence;

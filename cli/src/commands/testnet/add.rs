@@ -18,7 +18,9 @@ use crate::{
         sync_bar::{progress_bar, update_bar},
     },
     setup::settle::settle,
-    testnet::{Member, Testnet, create, launch, layout::Layout, not_running, separates},
+    testnet::{
+        Member, Testnet, create, launch, layout::Layout, lock::lock_testnet, not_running, separates,
+    },
     thread_limit,
 };
 use clap::{Args, ValueEnum};
@@ -60,9 +62,12 @@ pub struct AddArgs {
     /// How to sync
     #[arg(long, value_enum, default_value_t = SyncArg::Auto)]
     pub sync: SyncArg,
-    /// After syncing from a snapshot, download older blocks in the background
-    #[arg(long)]
+    /// Download older blocks in the background, which is the default, and do not take over the limits of the other nodes
+    #[arg(long, overrides_with = "no_backfill")]
     pub backfill: bool,
+    /// Do not download the blocks before the snapshot
+    #[arg(long)]
+    pub no_backfill: bool,
     #[command(flatten)]
     pub keep: create::KeepArgs,
     #[command(flatten)]
@@ -92,6 +97,7 @@ pub enum SyncArg {
 /// If the node does not start, does not sync in time, or is not approved as a validator.
 pub fn run(context: &Context, args: &AddArgs) -> Result {
     let testnet = context.testnet()?;
+    let mut lock = lock_testnet(&testnet)?;
     let mut others = other_nodes(context, &testnet, args.name.as_deref().unwrap_or(""))?;
     check_can_admit(&testnet, &others)?;
     thread_limit::check_nodes(1, pool_threads_among(testnet.members()?.len() + 1))?;
@@ -101,7 +107,7 @@ pub fn run(context: &Context, args: &AddArgs) -> Result {
             SyncArg::Snapshot => SyncMode::Snapshot,
             SyncArg::Blocks => SyncMode::Blocks,
         },
-        backfill: args.backfill,
+        backfill: !args.no_backfill,
         trust: args.trust,
         spaces: args.space.clone(),
     };
@@ -134,7 +140,8 @@ pub fn run(context: &Context, args: &AddArgs) -> Result {
     let limit = Duration::from_secs(args.timeout);
     if let Some(sentry) = &sentry {
         launch::start_one(context.out, &testnet, sentry)?;
-        wait_until_synced(context.out, &testnet, sentry, &others, limit).map_err(|failure| {
+        let wait = || wait_until_synced(context.out, &testnet, sentry, &others, limit);
+        lock = lock.released_during(&testnet, wait).map_err(|failure| {
             let (first, name) = (failure.help.clone(), &member.name);
             failure.help(format!("{first}; then run `tintype testnet start {name}` and `tintype tx validator add {name}`"))
         })?;
@@ -143,7 +150,8 @@ pub fn run(context: &Context, args: &AddArgs) -> Result {
     }
     launch::start_one(context.out, &testnet, &member)?;
     interrupt::set_unfinished("node", unfinished_node(&member.name, "is running"));
-    wait_until_synced(context.out, &testnet, &member, &others, limit)?;
+    let wait = || wait_until_synced(context.out, &testnet, &member, &others, limit);
+    let _lock = lock.released_during(&testnet, wait)?;
     if args.validator {
         make_validator(context, &member, &others)?;
     } else {

@@ -14,14 +14,18 @@ const LAUNCHER_TIMEOUT: Duration = Duration::from_secs(25);
 
 pub fn run(context: &Context) -> Result {
     let testnet = context.testnet()?;
-    let members = testnet.members()?;
-    let running: Vec<String> = members
-        .iter()
-        .filter(|member| member.dir.process().is_some())
-        .map(|member| member.name.clone())
-        .collect();
+    let mut running = testnet.members()?;
+    running.retain(|member| member.dir.process().is_some());
+    let mut running = Vec::from_iter(running.into_iter().map(|member| member.name));
+    // The launcher needs the lock to stop its nodes.
     stop_launcher(&testnet)?;
-    process::stop_all(&testnet.members()?, &|| false);
+    let _lock = lock::lock_testnet(&testnet)?;
+    let members = testnet.members()?;
+    for name in process::stop_all(&members, &|| false) {
+        if !running.contains(&name) {
+            running.push(name);
+        }
+    }
     process::check_ended(&members)?;
     let dir = testnet.dir().display().to_string();
     context

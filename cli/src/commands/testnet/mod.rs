@@ -22,7 +22,7 @@ pub use crate::{setup::first_block::start_in_background, testnet::launch::explor
 use crate::{
     failure::{Failure, Result},
     nodes::context::Context,
-    testnet::Testnet,
+    testnet::{Testnet, lock::lock_testnet},
 };
 use clap::{Args, Subcommand};
 use node::config::{NodeDir, remotes_file};
@@ -83,6 +83,21 @@ pub enum TestnetCommand {
     Saved,
 }
 
+impl TestnetCommand {
+    /// Whether the testnet is locked for the whole command, see [`crate::testnet::lock`].
+    const fn is_locked_throughout(&self) -> bool {
+        let changes_no_file = matches!(
+            self,
+            Self::Status(_) | Self::Logs(_) | Self::Saved | Self::Fund(_)
+        );
+        let locks_itself = matches!(
+            self,
+            Self::Up(_) | Self::Down | Self::Add(_) | Self::Resync(_)
+        );
+        !changes_no_file && !locks_itself
+    }
+}
+
 impl TestnetArgs {
     /// Whether the command handles Ctrl-C and SIGTERM itself.
     pub fn handles_signals(&self) -> bool {
@@ -111,7 +126,10 @@ pub fn run(context: &Context, args: TestnetArgs) -> Result {
     ) {
         refuse_real_network(&context.dir)?;
     }
-    match args.command.unwrap_or(TestnetCommand::Up(args.up)) {
+    let command = args.command.unwrap_or(TestnetCommand::Up(args.up));
+    let lock = || lock_testnet(&context.testnet()?);
+    let _lock = command.is_locked_throughout().then(lock).transpose()?;
+    match command {
         TestnetCommand::Up(args) => up::run(context, &args),
         TestnetCommand::Down => down::run(context),
         TestnetCommand::Status(args) => status::run(context, &args),

@@ -13,19 +13,22 @@ use crate::{
     nodes::{best_client, context::Context, running_client, sender::Options},
     sending::review::{Consent, Review},
     setup::settle::settle,
-    testnet::{Member, Testnet, layout::Layout, network_config, process, removal, saved},
+    testnet::{
+        Member, Testnet,
+        blocks::{self, Loss},
+        create::make_dir,
+        layout::Layout,
+        network_config, process, removal, saved,
+    },
 };
 use clap::Args;
 use client::{Client, api, paths};
 use ledger::{
-    keys::PublicKey,
-    members::NetworkChange,
-    store::LogReader,
-    units::{Height, Power},
-    validator_change::ValidatorChange,
+    keys::PublicKey, members::NetworkChange, units::Power, validator_change::ValidatorChange,
 };
+use node::config::{import_key, write_key};
 use serde_json::json;
-use std::{fs, path::PathBuf, time::Duration};
+use std::{path::PathBuf, time::Duration};
 
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -34,7 +37,7 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(60);
 pub struct RemoveArgs {
     /// Name of the node, for example node2
     pub name: String,
-    /// Remove it even if a saved copy needs its key, or if no other node has its oldest blocks
+    /// Remove it even if a saved copy needs its key, or if it has blocks that no other node has
     #[arg(long)]
     pub force: bool,
 }
@@ -72,8 +75,8 @@ pub(super) fn run(context: &Context, args: &RemoveArgs) -> Result {
             .and_then(|sentry| find(&testnet, &state, sentry).ok()),
     );
     if !args.force {
-        refuse_loss_of_key(&testnet, &state, &leaving[0])?;
-        refuse_loss_of_blocks(&testnet, &names)?;
+        refuse_loss_of_key(&testnet, &leaving[0])?;
+        blocks::refuse_loss(&testnet, &names, Loss::Folder)?;
     }
 
     let mut was_validator = false;
@@ -150,12 +153,9 @@ fn find(testnet: &Testnet, state: &ChangeState, name: &str) -> Result<Leaving> {
 }
 
 /// A saved copy has no keys, and goes on with the validators of its time.
-fn refuse_loss_of_key(testnet: &Testnet, state: &ChangeState, node: &Leaving) -> Result {
-    let first = testnet.genesis()?.validators;
-    let has_voted = state.sets.current.get(&node.key.address()).is_some()
-        || first.iter().any(|one| one.public_key == node.key);
-    let copies = saved::folders_with(testnet, &node.name)?;
-    if copies.is_empty() || !has_voted || node.member.is_none() {
+fn refuse_loss_of_key(testnet: &Testnet, node: &Leaving) -> Result {
+    let copies = saved::folders_needing(testnet, &node.key)?;
+    if copies.is_empty() || node.member.is_none() {
         return Ok(());
     }
     let copies = Vec::from_iter(copies.iter().map(|folder| folder.display().to_string()));
@@ -166,35 +166,6 @@ fn refuse_loss_of_key(testnet: &Testnet, state: &ChangeState, node: &Leaving) ->
     );
     Err(Failure::new(Exit::Refused, "still_needed", message)
         .help("delete the saved copies first, or add --force"))
-}
-
-/// A node with a retention limit would drop its blocks anyway.
-fn refuse_loss_of_blocks(testnet: &Testnet, names: &[String]) -> Result {
-    let (mut leaving, staying): (Vec<_>, Vec<_>) = (testnet.members()?)
-        .into_iter()
-        .partition(|member| names.contains(&member.name));
-    leaving.retain(|member| (member.dir.config()).is_ok_and(|config| config.ledger.keeps_all()));
-    let first_block = |members: &[Member]| members.iter().filter_map(first_block).min();
-    let (Some(lost), Some(kept)) = (first_block(&leaving), first_block(&staying)) else {
-        return Ok(());
-    };
-    if lost >= kept {
-        return Ok(());
-    }
-    let message = format!(
-        "no other node has the blocks of {} from {lost} to {}",
-        names[0],
-        kept.0 - 1
-    );
-    Err(Failure::new(Exit::Refused, "still_needed", message)
-        .help("copy them first with `tintype testnet add --backfill`, or add --force"))
-}
-
-fn first_block(member: &Member) -> Option<Height> {
-    match running_client(member).and_then(|client| client.status(ANSWER_TIMEOUT).ok()) {
-        Some(status) => status.earliest_block,
-        None => LogReader::open(&member.dir.ledger()).ok()?.0.first(),
-    }
 }
 
 /// Returns whether the node was a validator. Its votes are not needed afterwards.
@@ -291,9 +262,11 @@ fn keep_used_key(testnet: &Testnet, client: &Client, node: &Leaving) -> Result<O
     // The name itself stays free for a new node.
     let name = format!("{}-{:.8}", node.name, node.key.address());
     let file = testnet.keys_dir().join(name);
-    fs::create_dir_all(testnet.keys_dir())
-        .and_then(|()| fs::copy(source, &file))
-        .and_then(|_| fs::File::open(&file)?.sync_all())
-        .map_err(|e| Failure::io("cannot write", &file, &e))?;
+    make_dir(&testnet.keys_dir())?;
+    let key = import_key(&source)?;
+    // An earlier attempt may have kept it.
+    if !import_key(&file).is_ok_and(|kept| kept.public_key() == key.public_key()) {
+        write_key(&file, &key)?;
+    }
     Ok(Some(file))
 }

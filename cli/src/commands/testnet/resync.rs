@@ -5,7 +5,12 @@ use crate::{
     failure::Result,
     nodes::context::Context,
     setup::claim::set_blocks_aside,
-    testnet::{launch, process},
+    testnet::{
+        blocks::{self, Loss},
+        launch,
+        lock::lock_testnet,
+        process,
+    },
 };
 use clap::Args;
 use std::time::Duration;
@@ -20,21 +25,29 @@ pub struct ResyncArgs {
     /// Seconds to wait until the node is synced
     #[arg(long, value_name = "S", default_value_t = TIMEOUT_S)]
     pub timeout: u64,
+    /// Set its blocks aside even if no other node has them
+    #[arg(long)]
+    pub force: bool,
 }
 
 /// Stops the node, sets its blocks aside, and starts it again.
 ///
 /// # Errors
-/// If no other node is running, or the node is not synced in time.
+/// If no other node is running or has the blocks, or the node is not synced in time.
 pub fn run(context: &Context, args: &ResyncArgs) -> Result {
     let testnet = context.testnet()?;
+    let lock = lock_testnet(&testnet)?;
     let member = testnet.member(&args.name)?;
     launch::check_versions(std::slice::from_ref(&member))?;
     let others = other_nodes(context, &testnet, &member.name)?;
+    if !args.force {
+        blocks::refuse_loss(&testnet, std::slice::from_ref(&member.name), Loss::Logs)?;
+    }
     process::stop_all(std::slice::from_ref(&member), &|| false);
     process::wait_for_killed(std::slice::from_ref(&member));
     set_blocks_aside(&member.dir)?;
     launch::start_one(context.out, &testnet, &member)?;
+    drop(lock);
     let limit = Duration::from_secs(args.timeout);
     wait_until_synced(context.out, &testnet, &member, &others, limit)?;
     show_synced(context, &testnet, &member.name)

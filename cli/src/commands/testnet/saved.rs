@@ -14,15 +14,14 @@ use crate::{
         create::now,
         launch,
         layout::Layout,
-        lock,
         process::{check_ended, stop_all, wait_for_killed},
         readiness::{is_ready, wait_until_ready},
-        saved::{self, SavedTestnet},
+        saved::{self, Participants, SavedTestnet},
     },
 };
 use clap::Args;
-use client::{Client, api, paths};
-use ledger::{keys::PublicKey, units::Height};
+use client::{Client, paths};
+use ledger::{keys::PublicKey, units::Height, validators::ValidatorSet};
 use serde_json::{Value, json};
 use std::{fs::File, io::Write, time::Duration};
 
@@ -43,10 +42,21 @@ pub(super) fn save(context: &Context, args: &SavedArgs) -> Result {
     launch::check_versions(&testnet.members()?)?;
     saved::check_name(&testnet, &args.name)?;
     let was_running = ensure_running(context, &testnet)?;
+    let participants = participants(context, &testnet).inspect_err(|_| {
+        if !was_running {
+            stop_all(&testnet.members().unwrap_or_default(), &|| false);
+        }
+    })?;
     take_snapshots(&testnet)?;
-    let stopped = StoppedNodes::stop(context, &testnet, was_running)?;
-    let running = stopped.ready.iter().map(|member| member.name.clone());
-    let saved = saved::save(&testnet, &stopped.members, running.collect(), &args.name);
+    let stopped = StoppedNodes::stop(&testnet)?;
+    let running = Vec::from_iter(stopped.ready.iter().map(|member| member.name.clone()));
+    let saved = saved::save(
+        &testnet,
+        &stopped.members,
+        running,
+        participants,
+        &args.name,
+    );
     match saved {
         Ok(_) => report_if_interrupted(&args.name, "was saved"),
         Err(_) => saved::discard_incomplete(&testnet),
@@ -62,41 +72,82 @@ pub(super) fn save(context: &Context, args: &SavedArgs) -> Result {
     Ok(())
 }
 
+/// Fails if a validator is outside the testnet.
+fn participants(context: &Context, testnet: &Testnet) -> Result<Participants> {
+    let sets = validator_sets(&context.client()?)?;
+    refuse_foreign_validators(testnet, &sets.next)?;
+    Ok(Participants {
+        validators: sets.after_next,
+        members: super::add::private_members(&running_clients(testnet)),
+    })
+}
+
 pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
     let testnet = context.testnet()?;
-    launch::check_versions(&testnet.members()?)?;
-    let discard = |_: &_| saved::discard_incomplete(&testnet);
-    let saved = saved::prepare(&testnet, &args.name).inspect_err(discard)?;
-    let was_running = ensure_running(context, &testnet).inspect_err(discard)?;
-    let has_outside_peers = has_outside_peers(&testnet).inspect_err(discard)?;
-    let before = super::add::private_members(&running_clients(&testnet));
-    let admitted = |key| before.as_ref().is_none_or(|all| all.contains(&key));
-    let validators = context.client().and_then(|client| validator_sets(&client));
-    let validators = validators.inspect_err(discard)?.after_next;
-    let mut stopped = StoppedNodes::stop(context, &testnet, was_running).inspect_err(discard)?;
-    if let Err(failure) = saved::mark_load(saved.chain_id, &stopped.members, now()) {
-        saved::discard_incomplete(&testnet);
-        // No data has changed, so the nodes go on.
-        if was_running {
-            stopped.start(context, &testnet)?;
-        }
-        return Err(failure);
+    load_into(context, &testnet, args).inspect_err(|_| saved::discard_incomplete(&testnet))
+}
+
+/// Asks nothing of the present chain, which may be unable to start.
+fn load_into(context: &Context, testnet: &Testnet, args: &SavedArgs) -> Result {
+    let members = testnet.members()?;
+    launch::check_versions(&members)?;
+    let saved = saved::prepare(testnet, &args.name)?;
+    let dirs = Vec::from_iter(members.iter().map(|member| member.dir.clone()));
+    let validators = saved::next_validators(&testnet.genesis()?, &dirs);
+    if let Some(validators) = &validators {
+        refuse_foreign_validators(testnet, validators)?;
     }
-    saved::replace(&testnet, &stopped.members)
-        .map_err(|failure| {
-            failure.help("the nodes now have different states; create a new testnet with --fresh")
-        })
-        .inspect_err(discard)?;
+    let has_outside_peers = has_outside_peers(testnet)?;
+    let before = super::add::private_members(&running_clients(testnet));
+    let admitted = |key| before.as_ref().is_none_or(|all| all.contains(&key));
+    let mut stopped = StoppedNodes::stop(testnet)?;
+    let was_running = !stopped.running.is_empty();
+    let locks = saved::lock_nodes(&members)
+        .and_then(|locks| saved::mark_load(saved.chain_id, &members, now()).map(|()| locks));
+    let locks = match locks {
+        Ok(locks) => locks,
+        Err(failure) => {
+            // No data has changed, so the nodes go on.
+            if was_running {
+                stopped.start(context, testnet)?;
+            }
+            return Err(failure);
+        }
+    };
+    saved::replace(testnet, &members, &saved.name).map_err(|failure| {
+        let name = &saved.name;
+        failure.help(format!(
+            "remove the cause, and run `tintype testnet load {name}` again"
+        ))
+    })?;
+    drop(locks);
     report_if_interrupted(&args.name, "was loaded");
     saved::forget_abandoned_checkpoints(context.out, &stopped.members)?;
     note_in_logs(&stopped.members, &saved);
     stopped.add_running(&saved.running);
+    // A stopped testnet starts all nodes. Those that did not follow the saved chain may be unable to.
+    let folder = testnet.dir().join(saved::SAVED).join(&saved.name);
+    let was_left_out = |member: &Member| {
+        !saved.running.is_empty()
+            && !saved.running.contains(&member.name)
+            && folder.join(&member.name).exists()
+    };
+    if !was_running {
+        stopped.running.clone_from(&members);
+        stopped.ready.clone_from(&members);
+        stopped.ready.retain(|member| !was_left_out(member));
+    }
     // A node that was added after the save is neither a member nor a validator in the saved state.
     let key_of = |member: &Member| member.dir.key().ok().map(|key| key.public_key());
-    let was_validator = |key: PublicKey| validators.get(&key.address()).is_some();
-    let mut had_access = testnet.members()?;
+    let was_validator = |key: PublicKey| {
+        validators
+            .iter()
+            .any(|set| set.get(&key.address()).is_some())
+    };
+    let mut had_access = members.clone();
     had_access
         .retain(|member| key_of(member).is_some_and(|key| admitted(key) || was_validator(key)));
+    had_access.retain(|member| was_running || !was_left_out(member));
     let may_need_admission = |member: &mut Member| {
         // If the copy names no running nodes, any validator may have been in it.
         let was_saved = saved.running.is_empty() || saved.running.contains(&member.name);
@@ -104,8 +155,8 @@ pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
             && !(was_saved && key_of(member).is_some_and(was_validator))
     };
     let late = Vec::from_iter(stopped.ready.extract_if(.., may_need_admission));
-    stopped.start(context, &testnet)?;
-    let done = admit_again(context, &testnet, &had_access);
+    stopped.start(context, testnet)?;
+    let done = admit_again(context, testnet, &had_access);
     let late = Vec::from_iter(late.iter().filter_map(running_client));
     if let Err(why) = done.and_then(|()| wait_until_ready(&late)) {
         let advice = context.advice("see `tintype status`");
@@ -231,25 +282,15 @@ struct StoppedNodes {
     running: Vec<Member>,
     /// Those that followed the chain before.
     ready: Vec<Member>,
-    /// Keeps other commands from starting or adding nodes.
-    lock: File,
     /// Ctrl-C must not leave the nodes stopped.
     postponed: Postponed,
 }
 
 impl StoppedNodes {
-    /// If this is refused, the nodes go on, unless they were started only for this command.
-    fn stop(context: &Context, testnet: &Testnet, was_running: bool) -> Result<Self> {
-        let lock = lock::lock_testnet(testnet)?;
+    fn stop(testnet: &Testnet) -> Result<Self> {
         let members = testnet.members()?;
         let is_running = |member: &&Member| member.dir.process().is_some();
         let running: Vec<Member> = members.iter().filter(is_running).cloned().collect();
-        if let Err(refused) = check_validators(context, &members) {
-            if !was_running {
-                stop_all(&running, &|| false);
-            }
-            return Err(refused);
-        }
         let followed_chain =
             |member: &&Member| running_client(member).is_some_and(|c| is_ready(&c));
         let ready: Vec<Member> = running.iter().filter(followed_chain).cloned().collect();
@@ -261,7 +302,6 @@ impl StoppedNodes {
             members,
             running,
             ready,
-            lock,
             postponed,
         })
     }
@@ -280,8 +320,6 @@ impl StoppedNodes {
 
     /// Starts the nodes again that ran before, and waits until they can answer.
     fn start(self, context: &Context, testnet: &Testnet) -> Result {
-        // Starting nodes takes the same lock.
-        drop(self.lock);
         launch::start_again(context.out, testnet, &self.running)?;
         drop(self.postponed);
         let ready: Vec<Client> = self.ready.iter().filter_map(running_client).collect();
@@ -295,14 +333,9 @@ impl StoppedNodes {
 }
 
 /// Refuses if a validator is not in this testnet: it would not go back, and the others would sign other blocks than before.
-fn check_validators(context: &Context, members: &[Member]) -> Result {
-    let client = context.client().map_err(|failure| {
-        failure.help("start the testnet first: the list of validators comes from a running node")
-    })?;
-    let set: api::Validators = client.get(paths::VALIDATORS)?;
-    let keys = members.iter().filter_map(|member| member.dir.key().ok());
-    let own: Vec<_> = keys.map(|key| key.public_key()).collect();
-    match set.validators.iter().find(|v| !own.contains(&v.public_key)) {
+fn refuse_foreign_validators(testnet: &Testnet, validators: &ValidatorSet) -> Result {
+    let own = saved::own_keys(&testnet.members()?);
+    match validators.iter().find(|v| !own.contains(&v.public_key)) {
         None => Ok(()),
         Some(other) => {
             let message = format!(

@@ -23,7 +23,7 @@ use crate::{
         fork::{fork_origin_text, fork_plan},
         launch::{self, explorer_address},
         layout::Layout,
-        lock::LauncherLock,
+        lock::{LauncherLock, TestnetLock, lock_testnet_unless},
         network_config, ports, process, twin,
     },
 };
@@ -154,26 +154,33 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
         None => Vec::new(),
     };
     let signals = StopSignals::listen()?;
+    let is_interrupted = || signals.is_set();
     if !testnet.genesis_file().exists() {
         let base = plan.base_port.unwrap_or(ports::FIRST_PORT);
         ports::wait_for_release(plan.node_count()?, base);
-        // Checked before creating the folder or writing a lock file into somebody else's.
+    }
+    let mut changing = Some(create::lock_for_creation(&testnet, &plan, &is_interrupted)?);
+    if !testnet.genesis_file().exists() {
+        // Checked before writing a lock file into somebody else's folder.
         create::needs_creation(&testnet, &plan)?;
     }
-    create::make_dir(&context.dir)?;
     let lock = acquire_lock(context, &testnet, args)?;
     let fork = |from| create_fork(context, &testnet, &plan, from, args.impersonate);
     let undone = args.fork.as_deref().map(fork).transpose()?;
     let is_new = undone.is_some() || create::ensure_with(&testnet, &plan, &listed)?;
+    let new_base = args.base_port.filter(|_| !is_new);
+    if let Some(base) = new_base {
+        // Refused before any setting has changed.
+        ports::from_base(testnet.members()?.len(), base)?;
+    }
     let members = prepare_members(context, &testnet, args)?;
-    if let (Some(base), false) = (args.base_port, is_new) {
+    if let Some(base) = new_base {
         move_to_ports(context, &testnet, &members, base)?;
     }
     if !context.out.is_json() {
         describe_chain(context, &testnet, is_new)?;
     }
     let launcher_lock = (!args.detach).then(|| testnet.lock_file());
-    let is_interrupted = || signals.is_set();
     let mut children = launch::start(
         context.out,
         &testnet,
@@ -205,6 +212,7 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
         show_first_block(context, undone, &mut poller, limit, &is_interrupted)
             .and_then(|()| welcome())
     } else {
+        changing = None;
         let footer = "Press Ctrl-C to stop all nodes. Run other commands in another terminal";
         let is_over = || {
             children.reap();
@@ -217,7 +225,7 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
         return Ok(());
     }
     let by_ctrl_c = signals.by_ctrl_c();
-    stop(context, &testnet, &members, &signals);
+    stop(context, &testnet, &members, &signals, changing);
     children.reap();
     drop(lock);
     result?;
@@ -244,7 +252,7 @@ fn prepare_members(context: &Context, testnet: &Testnet, args: &UpArgs) -> Resul
 fn move_to_ports(context: &Context, testnet: &Testnet, members: &[Member], base: u16) -> Result {
     // A twin can only be found on the old ports.
     let twin = twin::find(testnet)?;
-    if network_config::move_to_ports(testnet, members, base)? {
+    if network_config::move_to_ports(members, base)? {
         twin.inspect(|note| context.out.note(note));
         let note = format!("moving the existing nodes to ports from {base} on");
         context.out.note(&note);
@@ -324,11 +332,19 @@ fn describe_chain(context: &Context, testnet: &Testnet, is_new: bool) -> Result 
     Ok(())
 }
 
-fn stop(context: &Context, testnet: &Testnet, started: &[Member], signals: &StopSignals) {
+fn stop(
+    context: &Context,
+    testnet: &Testnet,
+    started: &[Member],
+    signals: &StopSignals,
+    lock: Option<TestnetLock>,
+) {
     context
         .out
         .tell("stopping all nodes; press Ctrl-C again to kill them");
     signals.reset();
+    // A `save` or `load` that is under way would start the nodes again. They stop in any case.
+    let _lock = lock.or_else(|| lock_testnet_unless(testnet, &|| signals.is_set()).ok());
     // Includes nodes that were added from another terminal.
     let members = testnet.members().unwrap_or_else(|_| started.to_vec());
     process::stop_all(&members, &|| signals.is_set());

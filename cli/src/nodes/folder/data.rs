@@ -1,7 +1,7 @@
 //! Checks the blocks, indexes and write-ahead log of a node's folder.
 
 use super::{Checked, FolderChecks, ValidFiles};
-use crate::testnet::{copy::copy, saved::last_block};
+use crate::testnet::{blocks::last_block, copy::copy};
 use ledger::{
     block::Header,
     store::{StoreError, Wal, volume},

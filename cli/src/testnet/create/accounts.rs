@@ -1,12 +1,10 @@
 //! The accounts in the genesis of a new testnet, and their keys.
 
-use crate::{
-    failure::{Failure, Result},
-    testnet::Testnet,
-};
+use super::make_dir;
+use crate::{failure::Result, testnet::Testnet};
 use ledger::{genesis::GenesisAccount, units::Amount};
 use node::config::{random_key, read_key, write_key};
-use std::fs;
+use rayon::iter::{IntoParallelIterator, ParallelIterator};
 
 /// The first accounts in the genesis of a new testnet. More are called account5, account6 and so on.
 pub const ACCOUNTS: [&str; 4] = ["alice", "bob", "carol", "dave"];
@@ -22,8 +20,9 @@ pub(super) fn create_accounts(testnet: &Testnet, count: usize) -> Result<Vec<Gen
     let names = ACCOUNTS.into_iter().map(str::to_owned).chain(more);
     let accounts = names.take(count).map(|name| (name, BALANCE));
     let faucet = (FAUCET.to_owned(), FAUCET_BALANCE);
-    accounts
-        .chain([faucet])
+    // Each key waits for two syncs. The file system combines those of several threads.
+    Vec::from_iter(accounts.chain([faucet]))
+        .into_par_iter()
         .map(|(name, balance)| create_account(testnet, &name, balance))
         .collect()
 }
@@ -61,7 +60,7 @@ pub(super) fn create_account(
     balance: Amount,
 ) -> Result<GenesisAccount> {
     let keys = testnet.keys_dir();
-    fs::create_dir_all(&keys).map_err(|e| Failure::io("cannot create the folder", &keys, &e))?;
+    make_dir(&keys)?;
     let file = keys.join(name);
     if !file.exists() {
         write_key(&file, &random_key())?;

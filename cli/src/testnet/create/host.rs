@@ -7,7 +7,7 @@ use super::{
 use crate::{
     failure::{Failure, Result},
     output::observer::NOTES,
-    testnet::Testnet,
+    testnet::{Testnet, lock::lock_testnet},
 };
 use ledger::{
     genesis::Genesis,
@@ -27,7 +27,9 @@ pub fn create_host(
     load: impl FnOnce(&mut Workspace) -> Result<(Recovery, Genesis)>,
     complete: impl FnOnce(&Genesis, &mut RestoreReport) -> Result<bool>,
 ) -> Result<RestoreReport> {
-    let staging = Testnet::at(dir.path()).staging();
+    make_dir(dir.path())?;
+    let folder = Testnet::at(dir.path());
+    let (_lock, staging) = (lock_testnet(&folder)?, folder.staging());
     let has_data = !staging.dir().exists()
         && (volume::is_used(&dir.snapshots()) || volume::is_used(&dir.past()));
     let has_other_key = dir.key_file().exists() && dir.key()?.address() != key.address();
@@ -43,7 +45,6 @@ pub fn create_host(
         );
         return Err(Failure::failed("exists", message).help("choose a new folder with --dir"));
     }
-    make_dir(dir.path())?;
     dir.claim_volumes()?;
     [dir.snapshots(), dir.past()]
         .iter()

@@ -19,6 +19,7 @@ use crate::{
     testnet::{
         ORIGINALS, Testnet,
         copy::{copy, sync_tree},
+        lock::{TestnetLock, lock_testnet},
     },
 };
 use ledger::{
@@ -77,14 +78,16 @@ impl Migration {
         NodeDir::new(self.dir.join(name))
     }
 
-    /// Keeps nodes and other migrations out while the locks live.
-    pub fn lock(&self) -> Result<Vec<DirLock>> {
+    /// Keeps nodes and other commands out while the locks live.
+    pub fn lock(&self) -> Result<(TestnetLock, Vec<DirLock>)> {
+        let folder = lock_testnet(&Testnet::at(&self.dir))?;
         let locks = self
             .nodes
             .iter()
             .map(|name| DirLock::acquire(self.node(name).path()));
         locks
             .collect::<std::result::Result<_, _>>()
+            .map(|nodes| (folder, nodes))
             .map_err(|error| match error {
                 StoreError::Locked { path } => Failure::failed(
                     "node_running",

@@ -17,10 +17,10 @@ pub use host::create_host;
 pub use migrate::Migration;
 pub use nodes::{add_node, add_validator_node, config, restore_missing_files};
 pub use plan::{Plan, VALIDATORS_MAX};
-pub use staging::make_dir;
+pub use staging::{lock_for_creation, make_dir};
 pub use successor::{SuccessorPlan, create_successor};
 
-use super::{Testnet, layout::Layout, network_config};
+use super::{Testnet, copy::sync_tree, layout::Layout, network_config};
 use crate::failure::{Failure, Result};
 use accounts::{ACCOUNTS, create_account, create_accounts, with_listed};
 use ledger::{
@@ -38,7 +38,7 @@ use staging::remove_staging;
 use std::{path::Path, time::SystemTime};
 use successor::install;
 
-/// Creates the testnet unless it exists. The caller holds the launcher lock. Returns whether a new one was created.
+/// Creates the testnet unless it exists. The caller holds both locks. Returns whether a new one was created.
 pub fn ensure(testnet: &Testnet, plan: &Plan) -> Result<bool> {
     ensure_with(testnet, plan, &[])
 }
@@ -142,6 +142,7 @@ fn create(
         RestoreReport::new(recovery, &genesis)?.save(staging.dir())?;
         let first = recovery.write_first_block(&genesis, &keys, workspace)?;
         members.iter().try_for_each(|m| install(&first, &m.dir))?;
+        sync_tree(staging.dir()).map_err(|e| Failure::io("cannot sync", staging.dir(), &e))?;
     }
     let text = genesis.to_json();
     for (member, ports) in members.iter().zip(ports) {

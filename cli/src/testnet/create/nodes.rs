@@ -1,10 +1,14 @@
 //! Creates the folders of nodes: for a new testnet, for an existing one, or again after a loss.
 
+use super::make_dir;
 use crate::{
     failure::{Failure, Result},
     testnet::{
-        Member, Testnet, copy::share, is_reserved, layout::Layout, lock, looks_like_address,
-        network_config, ports,
+        Member, Testnet,
+        copy::{share, sync_tree},
+        is_reserved,
+        layout::Layout,
+        looks_like_address, network_config, ports,
     },
 };
 use ledger::{
@@ -45,8 +49,7 @@ pub(super) fn create_node(
 ) -> Result<Member> {
     Layout::of(testnet)?.configure(&mut config);
     let dir = testnet.node_dir(&config.name);
-    fs::create_dir_all(dir.path())
-        .map_err(|e| Failure::io("cannot create the folder", dir.path(), &e))?;
+    make_dir(dir.path())?;
     // The configuration is written first, since it marks the folder as a node's.
     dir.write_config(&config)?;
     dir.create_identity_with(key)?;
@@ -116,7 +119,7 @@ fn free_name(testnet: &Testnet, layout: &Layout, name: Option<&str>) -> Result<S
     Ok(name)
 }
 
-/// Adds a node to an existing testnet, with its genesis and its peers. Holds the lock on the testnet, so that two new nodes
+/// Adds a node to an existing testnet, with its genesis and its peers. The caller holds the lock on the testnet, so that two new nodes
 /// cannot choose the same name or ports.
 ///
 /// # Errors
@@ -127,7 +130,6 @@ pub fn add_node(
     sync: Sync,
     retention: Retention,
 ) -> Result<Member> {
-    let _lock = lock::lock_testnet(testnet)?;
     let name = free_name(testnet, &Layout::of(testnet)?, name)?;
     create_added(testnet, &name, sync, retention)
 }
@@ -140,7 +142,6 @@ pub fn add_validator_node(
     sync: Sync,
     retention: Retention,
 ) -> Result<(Member, Option<Member>)> {
-    let _lock = lock::lock_testnet(testnet)?;
     let before = Layout::of(testnet)?;
     let name = free_name(testnet, &before, name)?;
     if before.is_sentry(&name) {
@@ -162,7 +163,6 @@ pub fn add_validator_node(
     create().inspect_err(|_| drop(before.save(testnet)))
 }
 
-/// The caller holds the lock on the testnet.
 fn create_added(testnet: &Testnet, name: &str, sync: Sync, retention: Retention) -> Result<Member> {
     let genesis = testnet.genesis()?;
     let dir = testnet.node_dir(name);
@@ -192,7 +192,9 @@ fn create_added(testnet: &Testnet, name: &str, sync: Sync, retention: Retention)
             .map(|m| m.dir.past())
             .find(|past| past.is_dir())
         {
-            share(&past, &dir.past()).map_err(|e| Failure::io("cannot copy", &past, &e))?;
+            share(&past, &dir.past())
+                .and_then(|()| sync_tree(&dir.past()))
+                .map_err(|e| Failure::io("cannot copy", &past, &e))?;
         }
         network_config::update_peers(testnet)?;
         Ok(member)

@@ -114,11 +114,7 @@ mod tests {
         );
         assert_eq!(members[0].dir.config().unwrap().snapshots.keep, 3);
 
-        let backfill = Sync {
-            backfill: true,
-            ..Sync::default()
-        };
-        add_node(&testnet, None, backfill, Retention::default()).unwrap();
+        add_node(&testnet, None, Sync::default(), Retention::default()).unwrap();
         apply(None, Some(30)).unwrap();
         assert_eq!(shared_retention(&members).keep_blocks, Some(30));
         assert!(shared_retention(&testnet.members().unwrap()).keeps_all());

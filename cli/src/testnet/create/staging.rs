@@ -1,16 +1,36 @@
 //! The folders in which a testnet is built, and the move of a complete one into place.
 
+use super::{Plan, needs_creation};
 use crate::{
     failure::{Failure, Result},
-    testnet::{Testnet, layout::SENTRIES_FILE, remove},
+    testnet::{
+        Testnet,
+        layout::SENTRIES_FILE,
+        lock::{TestnetLock, lock_testnet_unless},
+        remove,
+    },
 };
+use ledger::store::disk;
 use recovery::restore_report::REPORT_FILE;
 use std::{fs, io::ErrorKind, path::Path};
 
-/// Creates the folder of a testnet, so that it can be locked.
+/// Locks a testnet that may not exist yet. No folder is created for a plan that is invalid.
+pub fn lock_for_creation(
+    testnet: &Testnet,
+    plan: &Plan,
+    is_interrupted: &dyn Fn() -> bool,
+) -> Result<TestnetLock> {
+    if !testnet.dir().is_dir() {
+        needs_creation(testnet, plan)?;
+        make_dir(testnet.dir())?;
+    }
+    lock_testnet_unless(testnet, is_interrupted)
+}
+
+/// Creates a folder and its missing parents, durably.
 pub fn make_dir(dir: &Path) -> Result {
-    fs::create_dir_all(dir).map_err(|e| {
-        let failure = Failure::io("cannot create the folder", dir, &e);
+    disk::create_dir(dir).map_err(|error| {
+        let failure = Failure::from(error);
         if failure.code != "io" {
             return failure;
         }
@@ -32,7 +52,7 @@ pub(super) fn remove_staging(staging: &Testnet) -> Result {
     }
 }
 
-/// Moves the nodes from the staging folder to the testnet's folder, and the genesis last.
+/// Moves the nodes from the staging folder to the testnet's folder, and the genesis last, durably.
 pub(super) fn move_into_place(testnet: &Testnet, staging: &Testnet) -> Result {
     let rename = |from: &Path, to: &Path| {
         fs::rename(from, to).map_err(|e| Failure::io("cannot move", from, &e))
@@ -48,5 +68,7 @@ pub(super) fn move_into_place(testnet: &Testnet, staging: &Testnet) -> Result {
             rename(&file, &testnet.dir().join(name))?;
         }
     }
-    rename(&staging.genesis_file(), &testnet.genesis_file())
+    disk::fsync_dir(testnet.dir())?;
+    rename(&staging.genesis_file(), &testnet.genesis_file())?;
+    Ok(disk::fsync_dir(testnet.dir())?)
 }

@@ -54,7 +54,8 @@ impl SuccessorPlan {
 /// Where the first data is written before the nodes get it.
 pub const WORKSPACE: &str = ".first";
 
-/// Creates a testnet in an empty folder, and returns the plan that `load` has made.
+/// Creates a testnet in an empty folder, and returns the plan that `load` has made. The caller
+/// holds the lock from [`lock_for_creation`](super::lock_for_creation).
 ///
 /// # Errors
 /// If the folder has a testnet or something else, or cannot be written.

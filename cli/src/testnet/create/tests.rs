@@ -43,7 +43,7 @@ fn a_testnet_is_created_once_and_then_resumed() {
 
     let by_snapshot = Sync {
         mode: SyncMode::Snapshot,
-        backfill: true,
+        backfill: false,
         trust: format!("7:{}", "ab".repeat(32)).parse().ok(),
         spaces: vec![],
     };
@@ -117,6 +117,7 @@ fn nodes_added_concurrently_get_distinct_names_and_ports() {
     let together = std::sync::Barrier::new(6);
     let add_together = || {
         together.wait();
+        let _lock = crate::testnet::lock::lock_testnet(&testnet).unwrap();
         add(&testnet, None).unwrap().name
     };
     let mut names = std::thread::scope(|scope| {

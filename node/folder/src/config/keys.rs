@@ -8,7 +8,7 @@ use super::{
     files::{is_stdin, read_bytes, read_text},
     key_formats::parse_key,
 };
-use ledger::keys::SecretKey;
+use ledger::{keys::SecretKey, store::disk::fsync_dir};
 use rustix::{
     fs::{Access, access},
     io::Errno,
@@ -114,16 +114,24 @@ pub(super) fn read_token(path: &Path) -> Option<String> {
     (!token.is_empty()).then(|| token.to_owned())
 }
 
+/// Creates a file for its owner alone. Its content and its name are durable when this returns.
 pub(super) fn write_secret(path: &Path, secret: &str) -> Result<(), ConfigError> {
-    let write = || {
-        let mut file = fs::OpenOptions::new()
-            .write(true)
-            .create_new(true)
-            .mode(0o600)
-            .open(path)?;
-        let written = writeln!(file, "{secret}").and_then(|()| file.sync_all());
+    let mut file = fs::OpenOptions::new()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(path)
+        .map_err(|e| ConfigError::io(path, e))?;
+    writeln!(file, "{secret}")
+        .and_then(|()| file.sync_all())
+        .map_err(|e| ConfigError::io(path, e))
+        .and_then(|()| sync_name(path))
         // Half a secret would only keep the next attempt from writing it.
-        written.inspect_err(|_| drop(fs::remove_file(path)))
-    };
-    write().map_err(|e| ConfigError::io(path, e))
+        .inspect_err(|_| drop(fs::remove_file(path)))
+}
+
+/// Makes it durable that a file was created, replaced or removed.
+pub(super) fn sync_name(path: &Path) -> Result<(), ConfigError> {
+    let folder = path.parent().filter(|one| !one.as_os_str().is_empty());
+    Ok(fsync_dir(folder.unwrap_or(Path::new(".")))?)
 }

@@ -7,8 +7,8 @@ use super::{
     ConfigError, KeyFormatError,
     files::{is_stdin, read_bytes, read_text},
     hsm,
-    key_formats::{decode_pem, parse_key},
-    keys::{KEY_BYTES_MAX, check_mode, write_secret},
+    key_formats::{decode_pem, exported_file, parse_key},
+    keys::{KEY_BYTES_MAX, check_mode, sync_name, write_secret},
 };
 use ledger::{
     hash::Address,
@@ -44,9 +44,9 @@ pub struct KeyFile {
 impl KeyFile {
     /// Reads a file, whoever else can read it.
     pub fn import(path: &Path) -> Result<Self, ConfigError> {
-        let file = |bytes| Self {
+        let file = |bytes: Vec<u8>| Self {
             path: path.to_owned(),
-            bytes: Zeroizing::new(bytes),
+            bytes: Zeroizing::new(exported_file(&bytes).map_or(bytes, String::into_bytes)),
         };
         match read_bytes(path, KEY_BYTES_MAX) {
             Err(error) if error.kind() == io::ErrorKind::FileTooLarge => Ok(file(Vec::new())),
@@ -205,9 +205,7 @@ pub fn write_key_text(path: &Path, text: &str, replaces: bool) -> Result<(), Con
     remove_file(&new)?;
     write_secret(&new, text)?;
     ledger::store::disk::rename(&new, &path)?;
-    Ok(ledger::store::disk::fsync_dir(
-        path.parent().unwrap_or(Path::new(".")),
-    )?)
+    sync_name(&path)
 }
 
 /// The file that says which account the key in `path` signs for.
@@ -218,10 +216,15 @@ pub fn account_link(path: &Path) -> PathBuf {
 /// Notes beside a key file which account the key signs for. `None` stands for its own.
 pub fn link_account(path: &Path, account: Option<Address>) -> Result<(), ConfigError> {
     let link = account_link(path);
-    Ok(match account {
-        Some(account) => write_atomic(&link, format!("{}\n", account.to_bech32()).as_bytes()),
-        None => remove_file(&link),
-    }?)
+    if let Some(account) = account {
+        let line = format!("{}\n", account.to_bech32());
+        return Ok(write_atomic(&link, line.as_bytes())?);
+    }
+    if link.is_symlink() || link.exists() {
+        remove_file(&link)?;
+        sync_name(&link)?;
+    }
+    Ok(())
 }
 
 fn linked_account(path: &Path) -> Result<Option<Address>, ConfigError> {

@@ -13,7 +13,7 @@ use crate::{
         status::{NetworkStatus, NodeStatus, Poller, State},
     },
     setup::settle::settle,
-    testnet::{Testnet, describe_fault, layout::Layout, lock},
+    testnet::{Testnet, describe_fault, layout::Layout},
 };
 use clap::{ArgGroup, Args};
 use client::{
@@ -145,11 +145,9 @@ fn add_link(faults: &mut Vec<TestnetFault>, new: SlowLink) {
 
 pub(super) fn heal(context: &Context) -> Result {
     let testnet = context.testnet()?;
-    let lock = lock::lock_testnet(&testnet)?;
     let was_partitioned = testnet.partition().is_some();
     let had_faults = testnet.faults().is_ok_and(|faults| !faults.is_empty());
     let mut status = apply(&testnet, &[])?;
-    drop(lock);
     if was_partitioned {
         // Until their next block, the nodes would advise remedies for a stall that is over.
         let highest = status.nodes.iter().filter_map(|node| node.height).max();
@@ -240,7 +238,6 @@ fn inject(
     testnet: &Testnet,
     change: impl FnOnce(&mut Vec<TestnetFault>),
 ) -> Result {
-    let _lock = lock::lock_testnet(testnet)?;
     let before = Poller::new(testnet)?.patient().poll()?;
     before.nodes.iter().try_for_each(check_supported)?;
     let mut faults = testnet.faults()?;
@@ -249,7 +246,7 @@ fn inject(
     Ok(())
 }
 
-/// Saves the faults, and waits until they are in effect. The caller holds the testnet's lock.
+/// Saves the faults, and waits until they are in effect.
 fn apply(testnet: &Testnet, faults: &[TestnetFault]) -> Result<NetworkStatus> {
     write_faults(testnet.dir(), faults)?;
     let is_late = |node: &NodeStatus| match node.state {

@@ -14,6 +14,8 @@ use std::str::FromStr;
 
 /// The object identifier of Ed25519 in DER, by RFC 8410.
 const ED25519: [u8; 5] = [6, 3, 43, 101, 112];
+/// The field in which `keys export --json` has the text of an encrypted key file.
+const ENCRYPTED_FIELD: &str = "encrypted_key";
 const PEM_BEGIN: &str = "-----BEGIN ";
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &alphabet::STANDARD,
@@ -92,6 +94,7 @@ fn from_document(text: &str) -> Parsed {
     let field = |name| document.get(name).filter(|value| !value.is_null());
     let key = match (field("seed"), field("public_key")) {
         (Some(Value::String(seed)), _) => from_hex(seed)?,
+        (None, _) if field(ENCRYPTED_FIELD).is_some() => return Err(KeyFormatError::Encrypted),
         (None, Some(_)) => return Err(KeyFormatError::Public),
         _ => return Err(KeyFormatError::Unknown),
     };
@@ -102,6 +105,12 @@ fn from_document(text: &str) -> Parsed {
     let matches = is_absent_or(field("public_key"), &key.public_key())
         && is_absent_or(field("address"), &key.address());
     matches.then_some(key).ok_or(KeyFormatError::Damaged)
+}
+
+/// The encrypted key file in a document of `keys export --json`.
+pub(super) fn exported_file(bytes: &[u8]) -> Option<String> {
+    let document: Value = serde_json::from_str(&text_of(bytes)).ok()?;
+    Some(document.get(ENCRYPTED_FIELD)?.as_str()?.to_owned())
 }
 
 /// The label and the body of each block. A body ends at its first dash, which base64 does not have.

@@ -2,26 +2,39 @@
 //!
 //! ```text
 //! TESTNET/saved/NAME/
-//!   saved.json   the last block
-//!   node0/ ...   the data of each node: blocks, snapshots, and what it has signed
+//!   saved.json     the last block
+//!   contents.json  the checksums of the files, and the validators, see [`contents`]
+//!   node0/ ...     the data of each node: blocks, snapshots, and what it has signed
 //! ```
 //! All nodes go back together, with their guards against signing twice. So to the network, nothing has happened in between. Keys,
 //! configurations and ports stay as they are, so applications keep the addresses of their nodes.
 //!
 //! Nodes outside the testnet keep the abandoned blocks. A [`LoadMark`] makes its nodes ignore them.
+//!
+//! A save and a load share the staging folder, so their callers hold the lock on the testnet.
 
-use super::{Member, Testnet, copy::copy, remove};
+mod contents;
+
+pub use contents::{Participants, next_validators, own_keys};
+
+use super::{
+    Member, Testnet, UNFINISHED_LOAD_FILE,
+    blocks::{header_at, last_block},
+    copy::{copy, sync_tree},
+    remove,
+};
 use crate::{
     failure::{Failure, Result},
     output::Output,
 };
+use contents::Contents;
 use ledger::{
-    block::{CommittedBlock, Header},
     hash::{ChainId, StateRoot},
+    keys::PublicKey,
     light::Checkpoint,
     store::{
-        LogReader, StoreError, Wal,
-        disk::{names, write_atomic},
+        DirLock, StoreError, Wal,
+        disk::{create_dir, names, write_atomic},
         volume,
     },
     units::{Height, TimestampMs},
@@ -83,16 +96,18 @@ pub fn save(
     testnet: &Testnet,
     members: &[Member],
     running: Vec<String>,
+    participants: Participants,
     name: &str,
 ) -> Result<SavedTestnet> {
     check_name(testnet, name)?;
+    let _locks = lock_nodes(members)?;
     let folder = testnet.dir().join(SAVED);
     let target = folder.join(name);
     let incomplete = folder.join(INCOMPLETE);
     remove(&incomplete)?;
     let copy_member = |member: &Member| {
-        member.dir.check_volumes()?;
         let into = NodeDir::new(incomplete.join(&member.name));
+        create_dir(into.path())?;
         copy_data(&member.dir, &into)
     };
     members.par_iter().try_for_each(copy_member)?;
@@ -108,10 +123,24 @@ pub fn save(
     };
     let text = serde_json::to_vec_pretty(&saved).unwrap_or_default();
     write_atomic(&incomplete.join("saved.json"), &text)?;
+    Contents::write(&incomplete, participants)?;
+    sync_tree(&incomplete).map_err(|e| Failure::io("cannot sync", &incomplete, &e))?;
     // Only a copy of a chain that was replaced can be there.
     remove(&target)?;
-    fs::rename(&incomplete, &target).map_err(|e| Failure::io("cannot create", &target, &e))?;
+    volume::move_to(&incomplete, &target)?;
     Ok(saved)
+}
+
+/// Keeps `tintype node` and `snapshot import` out of the folders of stopped nodes.
+///
+/// # Errors
+/// If a folder is in use, or is missing a volume.
+pub fn lock_nodes(members: &[Member]) -> Result<Vec<DirLock>> {
+    let lock = |member: &Member| {
+        member.dir.check_volumes()?;
+        Ok(DirLock::acquire(member.dir.path())?)
+    };
+    members.iter().map(lock).collect()
 }
 
 /// # Errors
@@ -133,14 +162,14 @@ pub fn check_name(testnet: &Testnet, name: &str) -> Result {
     Ok(())
 }
 
-/// Copies a saved copy, so that [`replace`] needs no disk space. The nodes may run.
+/// Copies a saved copy, so that [`replace`] needs no disk space, and checks it. The nodes may run.
 ///
 /// # Errors
 /// `not_found` if there is no such copy, `other_chain` if it belongs to a testnet that was replaced.
-/// `newer_format` if a newer program wrote it.
+/// `newer_format` if a newer program wrote it, `copy_damaged` if it is not whole, `no_quorum` if its chain would stall.
 pub fn prepare(testnet: &Testnet, name: &str) -> Result<SavedTestnet> {
-    let saved = find(testnet, name)?;
-    if saved.chain_id != testnet.genesis()?.chain_id() {
+    let (saved, genesis) = (find(testnet, name)?, testnet.genesis()?);
+    if saved.chain_id != genesis.chain_id() {
         let message = format!(
             "{name:?} belongs to chain {:.12}, which was replaced",
             saved.chain_id
@@ -157,10 +186,11 @@ pub fn prepare(testnet: &Testnet, name: &str) -> Result<SavedTestnet> {
     }
     remove(&copies)?;
     copy(&original, &copies).map_err(|e| Failure::io("cannot copy", &copies, &e))?;
+    contents::check_whole(&genesis, &saved, (&original, &copies))?;
+    contents::check_quorum(testnet, &original)?;
     // Reading the version of an index rewrites its files, so this reads the copies.
     let check = |node: &String| versions::check_indexes(&NodeDir::new(copies.join(node)));
     if let Err(mut error) = nodes.par_iter().try_for_each(check) {
-        remove(&copies)?;
         if let StoreError::NewerIndex { path, .. } = &mut error {
             *path = original.join(path.strip_prefix(&copies).unwrap_or(path));
         }
@@ -217,12 +247,11 @@ fn write_marks(mark: &LoadMark, members: &[Member]) -> Result {
 /// Replaces the data of all nodes, which must be stopped, with the prepared copy. Nodes that were added later start without data.
 ///
 /// # Errors
-/// If a folder cannot be moved. Then some nodes have the old data and some the new, and none may be started.
-pub fn replace(testnet: &Testnet, members: &[Member]) -> Result {
+/// If a folder cannot be moved. Then some nodes have the old data and some the new, and none starts before another load.
+pub fn replace(testnet: &Testnet, members: &[Member], name: &str) -> Result {
     let copies = testnet.dir().join(SAVED).join(INCOMPLETE);
-    members
-        .iter()
-        .try_for_each(|member| member.dir.check_volumes())?;
+    let unfinished = testnet.dir().join(UNFINISHED_LOAD_FILE);
+    write_atomic(&unfinished, name.as_bytes())?;
     remove(&testnet.newest_block_file())?;
     // Its notes are about transactions that the loaded chain must not get.
     remove(&testnet.sending_dir())?;
@@ -246,7 +275,19 @@ pub fn replace(testnet: &Testnet, members: &[Member]) -> Result {
             Wal::create_never_signed(&member.dir.wal())?;
         }
     }
+    remove(&unfinished)?;
     remove(&copies)
+}
+
+/// # Errors
+/// `unfinished_load` if a load has replaced only a part of the data.
+pub(super) fn refuse_unfinished_load(testnet: &Testnet) -> Result {
+    let Ok(name) = fs::read_to_string(testnet.dir().join(UNFINISHED_LOAD_FILE)) else {
+        return Ok(());
+    };
+    let message = format!("the load of {name:?} did not finish, so the nodes' data is mixed");
+    Err(Failure::failed("unfinished_load", message)
+        .help(format!("run `tintype testnet load {name}` again")))
 }
 
 /// Removes each `sync.trust` whose block no node has. Its node would wait for that block, or reject the loaded chain.
@@ -271,10 +312,7 @@ pub(crate) fn forget_abandoned_checkpoints(out: Output, members: &[Member]) -> R
 }
 
 fn has_block(dir: &NodeDir, checkpoint: Checkpoint) -> bool {
-    let Ok((log, _)) = LogReader::open(&dir.ledger()) else {
-        return false;
-    };
-    header_at(&log, checkpoint.height).is_some_and(|header| header.hash() == checkpoint.hash)
+    header_at(dir, checkpoint.height).is_some_and(|header| header.hash() == checkpoint.hash)
 }
 
 /// The saved copy with this name.
@@ -307,31 +345,24 @@ pub fn list(testnet: &Testnet) -> Result<Vec<SavedTestnet>> {
     Ok(all)
 }
 
-/// The folders of the present chain's copies that have data of this node.
-pub(crate) fn folders_with(testnet: &Testnet, node: &str) -> Result<Vec<PathBuf>> {
-    let chain_id = testnet.genesis()?.chain_id();
-    let copies = list(testnet)?.into_iter();
-    Ok(copies
-        .filter(|saved| saved.chain_id == chain_id)
-        .map(|saved| testnet.dir().join(SAVED).join(saved.name))
-        .filter(|folder| folder.join(node).is_dir())
-        .collect())
+/// The folders of the present chain's copies in which this key is a validator's.
+pub(crate) fn folders_needing(testnet: &Testnet, key: &PublicKey) -> Result<Vec<PathBuf>> {
+    let (genesis, mut folders) = (testnet.genesis()?, Vec::new());
+    for saved in list(testnet)? {
+        let folder = testnet.dir().join(SAVED).join(saved.name);
+        if saved.chain_id == genesis.chain_id()
+            && contents::voting_sets(&genesis, &folder)?
+                .is_none_or(|sets| sets.iter().any(|set| set.get(&key.address()).is_some()))
+        {
+            folders.push(folder);
+        }
+    }
+    Ok(folders)
 }
 
 /// What is known about the copy in a folder. `None` if it is damaged.
 fn read(folder: &Path) -> Option<SavedTestnet> {
     serde_json::from_slice(&fs::read(folder.join("saved.json")).ok()?).ok()
-}
-
-/// The header of the last block in the log of a stopped node.
-pub fn last_block(dir: &NodeDir) -> Option<Header> {
-    let (log, _) = LogReader::open(&dir.ledger()).ok()?;
-    header_at(&log, log.last()?)
-}
-
-fn header_at(log: &LogReader, height: Height) -> Option<Header> {
-    let record = log.read(height).ok()??;
-    CommittedBlock::logged_header(&record.payload).ok()
 }
 
 fn copy_data(from: &NodeDir, to: &NodeDir) -> Result {
