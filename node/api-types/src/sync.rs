@@ -13,6 +13,9 @@ pub struct Backfill {
     /// The first block that it will have in the end.
     #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub target: Height,
+    /// Whether the download waits because no peer has the next block.
+    #[serde(default)]
+    pub no_source: bool,
 }
 
 /// Progress of a sync.

@@ -1,5 +1,6 @@
 //! `tintype status`: shows the nodes of a network, and says with its exit code whether all is well.
 
+mod backfill;
 mod peers;
 
 use crate::{
@@ -26,17 +27,21 @@ pub struct StatusArgs {
     #[arg(value_name = "NODE")]
     pub nodes: Vec<String>,
     /// Keep updating until Ctrl-C
-    #[arg(long, conflicts_with_all = ["ready", "wait"])]
+    #[arg(long, conflicts_with_all = ["ready", "backfilled", "wait"])]
     pub watch: bool,
     /// Fail only if one of these nodes does not answer or is not synced, whatever it reports of others
     #[arg(long)]
     pub ready: bool,
+    /// Like --ready, and also fail if a node lacks older blocks that its limits allow. In a node's
+    /// folder, ask only that node. Use this before you retire another host
+    #[arg(long)]
+    pub backfilled: bool,
     /// Retry for up to this long, until the command would succeed and each validator has answered
     /// or cast a new vote
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(0..=86_400))]
     pub wait: Option<u64>,
     /// List each node's peers: their identities, addresses and roles
-    #[arg(long, conflicts_with_all = ["watch", "ready", "wait"])]
+    #[arg(long, conflicts_with_all = ["watch", "ready", "backfilled", "wait"])]
     pub peers: bool,
 }
 
@@ -44,24 +49,30 @@ pub struct StatusArgs {
 /// See `check_health` and `check_ready`.
 pub fn run(context: &Context, args: &StatusArgs) -> Result {
     let out = context.out;
-    let given = [&args.nodes[..], &context.nodes].concat();
+    let mut given = [&args.nodes[..], &context.nodes].concat();
     if args.peers {
         return peers::show(context, &given);
+    }
+    if args.backfilled && given.is_empty() {
+        given.extend(NodeDir::new(&context.dir).config().map(|own| own.name));
     }
     let mut poller = Poller::of(&context.dir, given).bound_to_genesis(context.dir_given);
     if args.watch {
         return view::watch_until_closed(out, &mut poller);
     }
     let mut poller = poller.patient();
-    if args.ready {
+    if args.ready || args.backfilled {
         poller = poller.without_found();
     }
     let begun = Instant::now();
     let limit = Duration::from_secs(args.wait.unwrap_or(0));
     let (status, checked) = loop {
         let status = poller.poll().map_err(|failure| explain(context, failure))?;
-        let is_last_try = begun.elapsed() >= limit;
-        let checked = if args.ready {
+        let is_last_try = begun.elapsed() >= limit
+            || args.backfilled && backfill::is_stuck(&status, begun.elapsed());
+        let checked = if args.backfilled {
+            check_ready(&status).and_then(|()| backfill::check(&status))
+        } else if args.ready {
             check_ready(&status)
         } else if limit.is_zero() {
             check_health(&status)

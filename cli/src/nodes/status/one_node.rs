@@ -117,6 +117,7 @@ pub struct NodeStatus {
     pub chain_id: Option<ChainId>,
     /// The height of the first block that it has.
     pub earliest_block: Option<Height>,
+    pub backfill: Option<api::Backfill>,
     /// Whether its state root is part of the agreement.
     pub compared: bool,
     pub verdict: NodeVerdict,
@@ -314,6 +315,7 @@ impl NodeStatus {
         self.version = Some(status.version);
         self.chain_id = Some(status.chain_id);
         self.earliest_block = status.earliest_block;
+        self.backfill = status.backfill;
         self.state = State::Running;
         self.validator = status.validator;
         self.voting = status.voting;

@@ -1,7 +1,11 @@
 //! What an operator may want to know although the node works. No notice fails a check.
 
 use super::Health;
-use crate::runtime::{lock, monitoring::diagnostics::TrustCheck, services::Services};
+use crate::runtime::{
+    lock,
+    monitoring::diagnostics::TrustCheck,
+    services::{Services, backfill_status::BackfillPhase},
+};
 
 impl Health<'_> {
     /// One sentence each.
@@ -17,7 +21,7 @@ impl Health<'_> {
         if driver.is_downloading() && chain.stalled().is_some() {
             notices.push("this node is downloading blocks over a slow link".into());
         }
-        notices.extend(self.gap());
+        notices.extend(self.older_blocks());
         notices.extend(self.unchecked_trust());
         notices
     }
@@ -39,28 +43,43 @@ impl Health<'_> {
         })
     }
 
-    /// The gap that a jump to a snapshot has left, unless the node's limits would prune it anyway.
-    fn gap(&self) -> Option<String> {
-        let Services { chain, heads, .. } = self.services;
-        let backfill = (self.services.backfill.as_ref()).filter(|one| !one.is_complete())?;
+    /// Blocks that all peers have pruned are worth a notice only if they leave a gap after a jump
+    /// to a snapshot, which keeps the node from serving older blocks that it has.
+    fn older_blocks(&self) -> Option<String> {
+        let Services {
+            chain, backfill, ..
+        } = self.services;
         let first = chain
             .first_block()
             .unwrap_or_else(|| self.tip.height.next());
-        let after_earlier = chain.earlier_logs.segments_below(first).last()?.end;
-        let last = first.previous()?;
-        if !backfill.is_waiting() || heads.has_block(last) {
-            return Some(format!(
+        let earlier = chain.earlier_logs.segments_below(first);
+        match (backfill.as_ref()?.phase(), earlier.last()) {
+            (BackfillPhase::Complete, _)
+            | (BackfillPhase::Starting | BackfillPhase::NoSource, None) => None,
+            (BackfillPhase::DiskLow, _) => Some(format!(
+                "this node has paused the download of the blocks before {first}, because its disk \
+                 is low. It resumes when there is more free space"
+            )),
+            (BackfillPhase::Fetching, None) => Some(format!(
+                "this node is downloading the blocks before {first}, so keep a node that has them \
+                 running"
+            )),
+            (BackfillPhase::Starting | BackfillPhase::Fetching, Some(_)) => Some(format!(
                 "this node is filling a gap in its history, and serves no blocks before {first} \
                  until then"
-            ));
+            )),
+            (BackfillPhase::NoSource, Some(segment)) => {
+                let last = first.previous()?;
+                Some(format!(
+                    "this node has a gap in its history, and serves no blocks before {first}: no \
+                     peer has blocks {} to {last}. Add a peer that has them to `p2p.peers`, or \
+                     restart one that has backfill turned off with --backfill. To give up the \
+                     older blocks instead, delete {}",
+                    segment.end.min(last),
+                    chain.earlier_logs.names().join(" and ")
+                ))
+            }
         }
-        Some(format!(
-            "this node has a gap in its history, and serves no blocks before {first}: no peer has \
-             blocks {} to {last}. Restart a peer with --backfill or `sync.backfill`, or add one \
-             that has them to `p2p.peers`. To give up the older blocks instead, delete {}",
-            after_earlier.min(last),
-            chain.earlier_logs.names().join(" and ")
-        ))
     }
 
     fn unchecked_trust(&self) -> Option<String> {

@@ -2,18 +2,29 @@
 
 use crate::{
     config::{Config, NodeDir, SyncMode},
-    runtime::chain_view::ChainView,
+    runtime::{chain_view::ChainView, lock},
 };
 use ledger::{genesis::Genesis, units::Height};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Mutex;
 
 pub struct BackfillStatus {
     /// The lowest block to fetch.
     pub target: Height,
-    /// Whether the backfill has reached the target, or the limit of `[ledger]`.
-    pub is_complete: AtomicBool,
-    /// Whether its last step has found no source for the next block.
-    pub is_waiting: AtomicBool,
+    phase: Mutex<BackfillPhase>,
+}
+
+/// What the backfill has done in its last step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BackfillPhase {
+    /// It has not yet looked whether blocks are missing.
+    Starting,
+    Fetching,
+    /// No peer has the next block.
+    NoSource,
+    /// It pauses until the disk has more free space.
+    DiskLow,
+    /// It has reached the target, or the limit of `[ledger]`.
+    Complete,
 }
 
 impl BackfillStatus {
@@ -26,23 +37,23 @@ impl BackfillStatus {
     ) -> Option<Self> {
         // Such a chain can only be joined by a snapshot, and this mode asks for every block.
         let needs_all = genesis.continues.is_some() && config.sync.mode == SyncMode::Blocks;
-        let target = if config.sync.backfill || needs_all || dir.hole().exists() {
+        let is_wanted = config.sync.backfill && config.sync.spaces.is_empty();
+        let target = if is_wanted || needs_all || dir.hole().exists() {
             genesis.base_height().next()
         } else {
             chain.earlier_logs.first()?
         };
         Some(Self {
             target,
-            is_complete: AtomicBool::new(false),
-            is_waiting: AtomicBool::new(false),
+            phase: Mutex::new(BackfillPhase::Starting),
         })
     }
 
-    pub fn is_complete(&self) -> bool {
-        self.is_complete.load(Ordering::Relaxed)
+    pub fn phase(&self) -> BackfillPhase {
+        *lock(&self.phase)
     }
 
-    pub fn is_waiting(&self) -> bool {
-        self.is_waiting.load(Ordering::Relaxed)
+    pub fn set_phase(&self, phase: BackfillPhase) {
+        *lock(&self.phase) = phase;
     }
 }

@@ -11,15 +11,19 @@
 //!
 //! # Costs for others
 //! The thread has the lowest priority. It requests nothing while this node is behind the chain. Only one request is open at a time. After
-//! each request the thread pauses for as long as fetching, verifying and writing took.
+//! each request the thread pauses for as long as fetching, verifying and writing took. It also pauses
+//! before the disk is low, which leaves the remaining space to new blocks.
 
 use super::parts::BackfillContext;
 use crate::{
     config::{NodeDir, Retention},
     runtime::{
         lock,
-        monitoring::jobs::Job,
-        services::{Services, backfill_status::BackfillStatus},
+        monitoring::{disk::VolumeUsage, jobs::Job},
+        services::{
+            Services,
+            backfill_status::{BackfillPhase, BackfillStatus},
+        },
         storage::{
             pruning::{Pruning, segment_limits},
             recovery::damage::Hole,
@@ -38,7 +42,7 @@ use node_sync::backfill::{
 };
 use p2p::{Fault, Peer, Response};
 use std::{
-    sync::{Arc, Mutex, atomic::Ordering},
+    sync::{Arc, Mutex},
     thread::JoinHandle,
     time::{Duration, Instant},
 };
@@ -114,13 +118,16 @@ impl Backfill<'_> {
                 return self.finish();
             }
             let peers = PeerBlocks::of_all(&self.context.heads.statuses());
-            let step = plan.next(&peers);
+            let mut step = plan.next(&peers);
+            let phase = self.phase_of(&step, &plan);
+            if phase == BackfillPhase::DiskLow {
+                step = BackfillStep::Wait;
+            }
             if step == BackfillStep::Write {
                 self.write(&mut plan)?;
             }
             drop(paused);
-            let is_waiting = step == BackfillStep::Wait;
-            self.status.is_waiting.store(is_waiting, Ordering::Relaxed);
+            self.status.set_phase(phase);
             match step {
                 BackfillStep::Request(request) => self.ask(&mut plan, &request),
                 BackfillStep::Write => {}
@@ -140,8 +147,26 @@ impl Backfill<'_> {
         }
     }
 
+    fn phase_of(&self, step: &BackfillStep<Peer>, plan: &BackfillPlan) -> BackfillPhase {
+        let has_source = |height| self.context.heads.has_block(height);
+        match step {
+            BackfillStep::Done => BackfillPhase::Complete,
+            // The plan also waits after a request that got no answer.
+            BackfillStep::Wait if !plan.wanted().is_some_and(has_source) => BackfillPhase::NoSource,
+            _ if self.is_disk_low() => BackfillPhase::DiskLow,
+            _ => BackfillPhase::Fetching,
+        }
+    }
+
+    fn is_disk_low(&self) -> bool {
+        let dir = &self.store.dir;
+        let folders = [dir.ledger(), dir.index(), dir.history()];
+        let mut volumes = folders.iter().flat_map(|folder| VolumeUsage::of(folder));
+        volumes.any(|volume| volume.is_nearly_low())
+    }
+
     fn finish(&self) -> Result<(), StoreError> {
-        self.status.is_complete.store(true, Ordering::Relaxed);
+        self.status.set_phase(BackfillPhase::Complete);
         // Pruning may move the first block before the next check of the hole.
         Hole::accept(&self.store.dir, self.context.chain.latest())
     }
@@ -212,16 +237,17 @@ impl Backfill<'_> {
 
     fn write(&mut self, plan: &mut BackfillPlan) -> Result<(), StoreError> {
         let segment = plan.take_segment();
-        self.store.prepender.prepend(&segment)?;
-        // The index can be rebuilt from the log, so an error here only affects queries.
-        if let Err(error) = self.context.chain.index_earlier(&segment) {
-            self.context.jobs.fails(Job::IndexOlderBlocks, error);
-        }
         if let Some(first) = segment.first() {
             let earliest = first.height;
             let blocks = segment.len();
             tracing::info!(%earliest, blocks, "fetched and verified blocks from before this node's history");
         }
+        self.store.prepender.prepend(&segment)?;
+        // The index can be rebuilt from the log, so an error here only affects queries.
+        if let Err(error) = self.context.chain.index_earlier(&segment) {
+            self.context.jobs.fails(Job::IndexOlderBlocks, error);
+        }
+        self.context.disk.note_backfill();
         Ok(())
     }
 

@@ -2,7 +2,7 @@
 
 use crate::runtime::{
     chain_view::ChainView,
-    monitoring::{diagnostics::Diagnostics, jobs::Jobs},
+    monitoring::{diagnostics::Diagnostics, disk::DiskWatch, jobs::Jobs},
     services::{
         Services, banned_peers::BannedPeers, driver::NetworkDriver, identity::Identity,
         peer_heads::PeerHeads, replica_handle::ReplicaHandle, sync_status::SyncStatus,
@@ -41,6 +41,7 @@ pub struct FetchContext<'a> {
 /// For the download of older blocks.
 pub struct BackfillContext<'a> {
     pub chain: &'a ChainView,
+    pub disk: &'a DiskWatch,
     pub heads: &'a PeerHeads,
     pub driver: &'a Arc<NetworkDriver>,
     pub jobs: &'a Jobs,
@@ -101,6 +102,7 @@ impl Services {
     pub(super) fn backfill_context(&self) -> BackfillContext<'_> {
         BackfillContext {
             chain: &self.chain,
+            disk: &self.disk,
             heads: &self.heads,
             driver: &self.driver,
             jobs: &self.jobs,

@@ -31,6 +31,11 @@ impl Forecast {
         }
     }
 
+    /// Measures the growth from now on only.
+    pub fn restart(&mut self) {
+        self.samples.clear();
+    }
+
     /// Describes each volume that needs attention. `now` counts from any fixed moment.
     pub fn warnings(&mut self, now: Duration, usage: &DiskUsage) -> Vec<String> {
         self.samples.retain(|(at, _)| *at + WINDOW >= now);

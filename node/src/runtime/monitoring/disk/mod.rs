@@ -18,7 +18,10 @@ use crate::{
 };
 use forecast::Forecast;
 use std::{
-    sync::{Arc, Mutex, Weak},
+    sync::{
+        Arc, Mutex, Weak,
+        atomic::{AtomicBool, Ordering},
+    },
     time::{Duration, Instant},
 };
 
@@ -31,7 +34,14 @@ const REST_FACTOR: u32 = 200;
 
 /// The latest measurement. Clones share it, and measuring ends with the last of them.
 #[derive(Clone, Debug, Default)]
-pub struct DiskWatch(Arc<Mutex<Arc<DiskUsage>>>);
+pub struct DiskWatch(Arc<DiskRecord>);
+
+#[derive(Debug, Default)]
+struct DiskRecord {
+    usage: Mutex<Arc<DiskUsage>>,
+    /// Whether older blocks were written since the folders were last measured.
+    has_backfilled: AtomicBool,
+}
 
 impl DiskWatch {
     pub(crate) fn start(&self, dir: &NodeDir, retention: Retention, jobs: &Jobs) {
@@ -45,29 +55,30 @@ impl DiskWatch {
 
     /// Its lists are empty until the first measurement is complete.
     pub fn usage(&self) -> Arc<DiskUsage> {
-        Arc::clone(&lock(&self.0))
+        Arc::clone(&lock(&self.0.usage))
+    }
+
+    /// Keeps older blocks out of the forecast. They arrive far faster than the chain grows.
+    pub fn note_backfill(&self) {
+        self.0.has_backfilled.store(true, Ordering::Relaxed);
     }
 }
 
-fn measure(
-    latest: &Weak<Mutex<Arc<DiskUsage>>>,
-    dir: &NodeDir,
-    mut forecast: Forecast,
-    jobs: &Jobs,
-) {
+fn measure(latest: &Weak<DiskRecord>, dir: &NodeDir, mut forecast: Forecast, jobs: &Jobs) {
     let begun = Instant::now();
     let (mut usage, mut folders_due) = (DiskUsage::default(), begun);
-    loop {
+    while let Some(record) = latest.upgrade() {
         let now = Instant::now();
         if now >= folders_due {
+            if record.has_backfilled.swap(false, Ordering::Relaxed) {
+                forecast.restart();
+            }
             usage.folders = usage::measure_folders(dir);
             folders_due = now + FOLDERS_INTERVAL_MIN.max(now.elapsed() * REST_FACTOR);
         }
         usage.volumes = usage::measure_volumes(dir);
-        match latest.upgrade() {
-            Some(latest) => *lock(&latest) = Arc::new(usage.clone()),
-            None => return,
-        }
+        *lock(&record.usage) = Arc::new(usage.clone());
+        drop(record);
         let mut warnings = forecast.warnings(begun.elapsed(), &usage);
         if warnings.is_empty() {
             jobs.works(Job::KeepDiskFree);

@@ -84,3 +84,20 @@ fn lasting_growth_is_warned_of_a_day_ahead_unless_the_limit_fits() {
     assert!(warned_minutes(Some(50 * GIB), 100 * GIB).is_empty());
     assert_eq!(warned_minutes(Some(500 * GIB), 100 * GIB), minutes);
 }
+
+#[test]
+fn growth_before_a_restart_of_the_forecast_does_not_count() {
+    let is_warned = |restarts| {
+        let mut forecast = Forecast::new(None);
+        forecast.warnings(Duration::ZERO, &usage(0, 100 * GIB, 1000 * GIB));
+        if restarts {
+            forecast.restart();
+        }
+        let grown = usage(10 * GIB, 90 * GIB, 1000 * GIB);
+        forecast.warnings(Duration::from_secs(60), &grown);
+        !forecast
+            .warnings(Duration::from_secs(900), &grown)
+            .is_empty()
+    };
+    assert_eq!([false, true].map(is_warned), [true, false]);
+}

@@ -112,6 +112,11 @@ impl VolumeUsage {
     pub fn is_low(&self) -> bool {
         self.free_bytes < self.reserve_bytes()
     }
+
+    /// Work that can wait stops here, so that it does not make the volume low.
+    pub fn is_nearly_low(&self) -> bool {
+        self.free_bytes < self.reserve_bytes() + self.reserve_bytes() / 4
+    }
 }
 
 /// Leaves out folders that are missing or cannot be read. The stores report those themselves.

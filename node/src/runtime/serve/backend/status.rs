@@ -3,7 +3,10 @@
 use super::PinnedNode;
 use crate::{
     handle::{Backend, Backfill, ChainReader, NodeView, ReadError, StateReader, Status},
-    runtime::{health::Health, services::spaces::Spaces},
+    runtime::{
+        health::Health,
+        services::{backfill_status::BackfillPhase, spaces::Spaces},
+    },
 };
 use ledger::{block::Header, state::State};
 use std::sync::Arc;
@@ -114,8 +117,9 @@ impl PinnedNode<'_> {
             backfill: services.backfill.as_ref().map(|backfill| Backfill {
                 earliest: earliest_block,
                 target: earliest_block
-                    .filter(|_| backfill.is_complete())
+                    .filter(|_| backfill.phase() == BackfillPhase::Complete)
                     .unwrap_or(backfill.target),
+                no_source: backfill.phase() == BackfillPhase::NoSource,
             }),
             block_hash: head.map(Header::hash),
             block_time: head.map(|header| header.time),
