@@ -1,13 +1,49 @@
-//! Changes to files that a failure, such as a full disk, does not leave half made.
+//! Changes to files that a failure, such as a full disk, does not leave half made, and the modes of
+//! new files.
 
 use crate::failure::{Failure, Result};
 use ledger::store::disk::write_atomic;
 use recovery::error::is_disk_full;
+use rustix::{fs::Mode, process::umask};
 use std::{
-    fs,
+    fs::{self, Permissions},
     io::ErrorKind,
+    os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
+    sync::OnceLock,
 };
+
+/// The bits of a mode for users who are neither the owner nor in the group.
+pub const OTHERS: u32 = 0o007;
+
+static USERS_UMASK: OnceLock<Mode> = OnceLock::new();
+
+/// From now on, other users get no access to new files and folders.
+pub fn restrict_umask() {
+    let users = *USERS_UMASK.get_or_init(|| umask(Mode::RWXO));
+    umask(users | Mode::RWXO);
+}
+
+/// Replaces a file that is meant to be handed on, such as a genesis.
+pub fn write_public(file: &Path, bytes: &[u8]) -> Result {
+    write_atomic(file, bytes)?;
+    make_public(file);
+    Ok(())
+}
+
+/// Lets other users read a new file, if the user's own umask allows that.
+pub fn make_public(file: &Path) {
+    let is_allowed = |mask: &Mode| !mask.contains(Mode::ROTH);
+    if USERS_UMASK.get().is_some_and(is_allowed)
+        && let Ok(found) = fs::metadata(file)
+    {
+        // Some file systems have no modes.
+        let _ = fs::set_permissions(
+            file,
+            Permissions::from_mode(found.permissions().mode() | 0o004),
+        );
+    }
+}
 
 /// Runs `change`, which may create, remove or atomically replace `files`, and undoes that if it
 /// fails. Hard links keep the old files, so going back needs no space. A file that cannot have such

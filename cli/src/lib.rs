@@ -26,6 +26,7 @@ pub mod log;
 mod names;
 pub mod nodes;
 pub mod output;
+mod permissions;
 mod sending;
 mod setup;
 pub mod testnet;
@@ -63,6 +64,7 @@ pub fn main() -> ExitCode {
     thread_limit::exit_on_panic(context.out);
     // macOS allows 256 at first, which is too few for a benchmark or a large testnet.
     node::runtime::allow_many_files();
+    permissions::apply(&context, &cli.command);
     cli.apply_state_memory(&context);
     let signals = if cli.command.handles_signals() {
         Ok(())

@@ -5,6 +5,7 @@ pub use crate::setup::new_node::{InitArgs, NodeIdentity};
 
 use crate::{
     failure::{Failure, Result},
+    files::write_public,
     nodes::context::Context,
     output::table::fields,
     setup::{
@@ -17,7 +18,6 @@ use crate::{
 use ledger::{
     genesis::Genesis,
     keys::{PublicKey, SecretKey},
-    store::disk::write_atomic,
 };
 use node::config::{NodeDir, read_genesis};
 
@@ -54,7 +54,7 @@ pub fn run(context: &Context, args: &InitArgs) -> Result {
     }
     let key = all_or_nothing(&dir, || {
         if let Some(genesis) = genesis.filter(|_| !has_genesis) {
-            write_atomic(&dir.genesis_file(), genesis.to_json().as_bytes())?;
+            write_public(&dir.genesis_file(), genesis.to_json().as_bytes())?;
         }
         let key = match saved {
             Some(key) => adopt(context, &dir, &key).map(|()| key)?,

@@ -49,7 +49,7 @@ const ORDERS: [(&str, &str); 9] = [
     ),
     (
         "cli/src",
-        "args > commands > {archives, bench, sending, setup} > governance > text > names > \
+        "{args, permissions} > commands > {archives, bench, sending, setup} > governance > text > names > \
          nodes > testnet > thread_limit > log > output",
     ),
 ];

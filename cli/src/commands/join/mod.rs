@@ -7,6 +7,7 @@ mod syncing;
 
 use crate::{
     failure::{Exit, Failure, Result},
+    files::{make_public, write_public},
     log,
     nodes::context::Context,
     output::{
@@ -68,7 +69,11 @@ pub fn run(context: &Context, args: &JoinArgs) -> Result {
     // Before the wait for approvals, which should not end with a port that is taken.
     let http = (!recalls).then(|| listen(&config)).transpose()?;
     let key = dir.key()?.public_key();
+    let fetches_genesis = !dir.genesis_file().exists();
     let learnt = visit_peers(context.out, &dir, (&config, key), &invitation)?;
+    if fetches_genesis {
+        make_public(&dir.genesis_file());
+    }
     if args.init.key.is_some() {
         // Without this key, which is no secret, the folder can take the right one.
         saved_key::refuse_public(&dir.key()?, &dir.genesis()?)
@@ -181,7 +186,7 @@ fn prepare_folder(
     })?;
     drop(whole);
     if let Some(genesis) = given.filter(|_| !dir.genesis_file().exists()) {
-        write_atomic(&dir.genesis_file(), genesis.to_json().as_bytes())?;
+        write_public(&dir.genesis_file(), genesis.to_json().as_bytes())?;
     }
     log::start_at("error")?;
     claim_folder(dir, &Default::default())?;
