@@ -5,7 +5,7 @@
 //! when the launcher ends for any reason, and the nodes then stop.
 //!
 //! A command that changes a testnet locks the testnet's folder before it reads anything, and keeps the lock until it is done. The functions
-//! that it calls take no lock. Only a command that waits for long releases the lock meanwhile: a launcher in the foreground, and `add` and
+//! that it calls may take the lock again. Only a command that waits for long releases the lock meanwhile: a launcher in the foreground, and `add` and
 //! `resync` while their node syncs, which may need a `heal` or a `start`. No node inherits the lock, because Rust opens all files with
 //! `O_CLOEXEC`.
 //!
@@ -24,10 +24,12 @@ use rustix::{
 };
 use serde::{Deserialize, Serialize};
 use std::{
+    cell::RefCell,
     fs::{File, OpenOptions},
     io::{Seek, Write},
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
+    rc::{Rc, Weak},
     time::{Duration, Instant},
 };
 
@@ -102,7 +104,12 @@ impl LauncherLock {
 /// The lock on a testnet's folder. It leaves no file behind, and is released when dropped.
 #[must_use = "the testnet is locked only while this lives"]
 #[derive(Debug)]
-pub struct TestnetLock(#[expect(dead_code, reason = "only held until it is dropped")] File);
+pub struct TestnetLock(#[expect(dead_code, reason = "only held until it is dropped")] Rc<File>);
+
+thread_local! {
+    /// The folder that this thread has locked. A second `flock` would wait for the first.
+    static LOCKED: RefCell<Weak<File>> = const { RefCell::new(Weak::new()) };
+}
 
 /// Waits until no other command changes the testnet, and keeps others from doing so.
 ///
@@ -120,13 +127,21 @@ pub fn lock_testnet_unless(
     let (dir, begun, mut has_told) = (testnet.dir(), Instant::now(), false);
     let shown = dir.display();
     let identity = |found: std::fs::Metadata| (found.dev(), found.ino());
+    let is_dir =
+        |folder: &File| folder.metadata().map(identity).ok() == dir.metadata().map(identity).ok();
+    if let Some(folder) = LOCKED.with_borrow(Weak::upgrade).filter(|own| is_dir(own)) {
+        return Ok(TestnetLock(folder));
+    }
     loop {
         let folder = File::open(dir).map_err(|e| Failure::io("cannot open", dir, &e))?;
         match lock_within(&folder, RETRY_INTERVAL) {
             // The folder may have been deleted or replaced since it was opened.
-            Ok(()) if folder.metadata().map(identity).ok() != dir.metadata().map(identity).ok() => {
+            Ok(()) if !is_dir(&folder) => {}
+            Ok(()) => {
+                let folder = Rc::new(folder);
+                LOCKED.set(Rc::downgrade(&folder));
+                return Ok(TestnetLock(folder));
             }
-            Ok(()) => return Ok(TestnetLock(folder)),
             Err(Errno::WOULDBLOCK) => {}
             Err(e) => return Err(Failure::io("cannot lock", dir, &e.into())),
         }

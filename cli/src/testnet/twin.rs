@@ -71,7 +71,12 @@ fn occupant(member: &Member, chain: ChainId) -> Option<Occupant> {
     if ports::is_free(port) || ports::is_free(pair.p2p) {
         return None;
     }
-    let client = Client::new(&member.name, &format!("http://127.0.0.1:{port}"));
+    let mut client = Client::new(&member.name, &format!("http://127.0.0.1:{port}"));
+    // A private twin accepts its own key. The API token must not go to an unknown process.
+    if let Ok(key) = member.dir.key() {
+        let receiver = key.public_key();
+        client = client.with_node_key(key, chain, receiver);
+    }
     let occupant = match client.status(ANSWER_TIMEOUT) {
         Ok(status) => (status.chain_id == chain).then_some(Occupant::SameChain { port }),
         Err(_) => Some(Occupant::Silent { port }),

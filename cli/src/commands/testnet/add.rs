@@ -293,7 +293,8 @@ pub(super) fn wait_until_synced(
             ));
         };
         check_not_cut_off(testnet, name, others).inspect_err(|_| bar.finish_and_clear())?;
-        let client = client.get_or_insert_with(|| Client::new(name, &info.http));
+        let client = client
+            .get_or_insert_with(|| Client::new(name, &info.http).with_token(member.dir.token()));
         // Requested before the new node's status. A node that does not respond takes seconds, and the chain would have moved on.
         let highest = (!is_fetching).then(|| highest(others)).flatten();
         if let Ok(status) = client.status(ANSWER_TIMEOUT) {

@@ -6,6 +6,7 @@ use crate::{
     nodes::{
         context::Context,
         status::{NetworkStatus, Poller},
+        testnet_tokens::ExplorerLink,
         view,
     },
     output::{
@@ -21,7 +22,7 @@ use crate::{
         Member, Testnet,
         create::{self, KeepArgs, MemoryArgs, Plan, create_successor},
         fork::{fork_origin_text, fork_plan},
-        launch::{self, explorer_address},
+        launch,
         layout::Layout,
         lock::{LauncherLock, TestnetLock, lock_testnet_unless},
         network_config, ports, process, twin,
@@ -291,14 +292,16 @@ fn create_fork(
 
 /// Prints the address of the explorer, and opens it if the user wants to.
 pub fn show_explorer(context: &Context, testnet: &Testnet, opens: bool) -> Result {
-    let (Some(address), false) = (explorer_address(testnet)?, context.out.is_json() && !opens)
-    else {
+    if context.out.is_json() && !opens {
+        return Ok(());
+    }
+    let Some(link) = ExplorerLink::of(testnet)? else {
         return Ok(());
     };
-    context.out.note(&format!("see it live: {address}"));
+    context.out.note(&format!("see it live: {}", link.address));
     if opens {
         let started = Command::new(BROWSER_OPENER)
-            .arg(&address)
+            .arg(link.for_browser(testnet)?)
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .spawn();

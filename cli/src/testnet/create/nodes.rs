@@ -3,6 +3,7 @@
 use super::make_dir;
 use crate::{
     failure::{Failure, Result},
+    nodes::testnet_tokens::inherit_tokens,
     testnet::{
         Member, Testnet,
         copy::{share, sync_tree},
@@ -186,6 +187,7 @@ fn create_added(testnet: &Testnet, name: &str, sync: Sync, retention: Retention)
             network_config::set_ports(&member, ports)?;
         }
         write_atomic(&member.dir.genesis_file(), genesis.to_json().as_bytes())?;
+        inherit_tokens(&member, &members)?;
         // Peers do not send the past of a restored chain.
         if let Some(past) = members
             .iter()
