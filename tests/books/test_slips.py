@@ -1,5 +1,6 @@
 """Ordinary slips pay no wrong sum, and the advice that they get leads to the right one."""
 
+import json
 import os
 
 from bookkeeping import Books
@@ -126,10 +127,18 @@ class Slips(Books):
         program("keys protect spare --passphrase-file words")
         program("keys export spare locked --passphrase-file words")
         texts += [(program.folder / name).read_text() for name in ("plain", "locked")]
+        seed = json.loads(texts[0])["seed"]
+        for options in ("", "-", "--json", "--plain", "--plain --json"):
+            texts.append(text_of(program, f"keys export spare {options} --passphrase-file words"))
+            self.assertEqual(seed in texts[-1], "--plain" in options, options)
+        program("keys export spare bare --plain --passphrase-file words")
+        texts.append((program.folder / "bare").read_text())
+        self.assertIn(seed, texts[-1])
         for number, text in enumerate(texts):
             (program.folder / "copy").write_text(text)
             imported = program(f"keys import key{number} copy --dir elsewhere --passphrase-file words")
             self.assertEqual(imported["address"], self.address_of("dave"))
+            self.assertEqual(seed in (program.folder / f"elsewhere/keys/key{number}").read_text(), seed in text)
 
     def test_a_program_is_an_account(self):
         program = self.program

@@ -70,7 +70,7 @@ CASES = {
     ),
     "testnet_create": Case(f"testnet --detach {NET} --validators 1 --base-port {{port}}", 5, ("net/*",)),
     "testnet_save": Case(f"testnet save new {NET}", 5, ("net/node0/*",), "stopped"),
-    "testnet_load": Case(f"testnet load old {NET}", 5, ("net/node0/*",), "stopped"),
+    "testnet_load": Case(f"testnet load old {NET}", 5, ("net/node0/*", "net/unfinished-load"), "stopped"),
 }
 PRINTING = (
     f"token add new --scope read {NODE}",

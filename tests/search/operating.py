@@ -172,12 +172,24 @@ def join_and_leave(world: World) -> None:
     name, home = world.new_folder("guest").name, world.net.home
     world.note(f"testnet add {name}, and testnet remove {name}")
     succeed(world.program, "testnet", "add", name, "--timeout", 100, "--dir", home)
-    succeed(world.program, "testnet", "remove", name, "--dir", home)
+    drop_blocks(world, "remove", name)
     code, pending = command(world.program, "query", "pending", "--dir", home)
     asked = [node["name"] for node in pending.get("nodes", ())]
     expect(code == 0 and name not in asked, Promise.HEALTH, f"{name} is still there: {pending!s:.500}")
     for one in pending["transactions"]:
         expect(one["id"] not in world.chain.executed, Promise.READ, f"{one['id']} is committed, and still pending")
+
+
+def drop_blocks(world: World, verb: str, name: str, *options: object) -> None:
+    """Runs `testnet remove` or `resync`, which may refuse only if no other node of the testnet has all blocks."""
+    words = ["testnet", verb, name, *options, "--dir", world.net.home]
+    others = [node for node in world.running() if node.is_in_testnet and node.name != name and not prunes(node)]
+    has_copy = any((node.get("status") or {}).get("earliest_block") == 1 for node in others)
+    code, answer = command(world.program, *words)
+    if code:
+        is_right = answer["error"]["code"] == "still_needed" and not has_copy
+        expect(is_right, Promise.HISTORY, f"`testnet {verb}` fails: {answer}")
+        succeed(world.program, *words, "--force")
 
 
 def outside_node(world: World, folder: Path, only_peers: Sequence[Node] = ()) -> Node:
@@ -252,7 +264,7 @@ def resync(world: World) -> None:
     node = world.random.choice(world.net.known_in(world.net.home))
     if world.has_quorum(without=node):
         world.note(f"testnet resync {node.name}")
-        succeed(world.program, "testnet", "resync", node.name, "--timeout", 100, "--dir", world.net.home)
+        drop_blocks(world, "resync", node.name, "--timeout", 100)
         notices = (node.get("status") or {}).get("notices", ())
         expect("a gap" not in str(notices), Promise.HISTORY, f"{node.name} still wants its old blocks: {notices}")
 
