@@ -22,6 +22,8 @@ const REPORTS_TIMEOUT: Duration = Duration::from_secs(5);
 /// The most pictures that are searched for a transaction.
 const SEARCHED_MAX: usize = 16;
 const REPORTS_POLL: Duration = Duration::from_millis(50);
+/// Eight full mempools in hex, which bounds what a faulty node can make a client keep.
+const TRANSACTIONS_DIGITS_MAX: usize = 1 << 30;
 
 /// The pictures that the newest state certifies, and whether they were verified.
 ///
@@ -248,14 +250,33 @@ pub fn get_picture_record(client: &Client, height: Height) -> Result<Option<Pict
     Ok(Some(record))
 }
 
-/// The transactions of a picture that a node has, in one answer. They are not verified.
+/// The transactions of a picture that a node has. They are not verified.
 pub fn get_picture_transactions(client: &Client, height: Height) -> Result<Vec<SignedTransaction>> {
-    let bodies: PictureTransactions = client.get(&paths::picture_transactions(&height))?;
-    bodies
-        .transactions
-        .iter()
-        .map(|text| decode(text))
-        .collect()
+    let path = paths::picture_transactions(&height);
+    match client.get::<PictureTransactions>(&path) {
+        Err(error) if error.code == "too_large" => {}
+        whole => return whole?.transactions.iter().map(|hex| decode(hex)).collect(),
+    }
+    let (mut all, mut after) = (Vec::<SignedTransaction>::new(), TxId::default());
+    let mut digits = 0;
+    loop {
+        let page: PictureTransactions = client.get(&format!("{path}?after={after}"))?;
+        for text in &page.transactions {
+            digits += text.len();
+            all.push(decode(text)?);
+        }
+        match page.next {
+            None => break,
+            Some(_) if page.transactions.is_empty() || digits > TRANSACTIONS_DIGITS_MAX => {
+                let message = "the pages of the picture's transactions do not end";
+                return Err(Error::failed("bad_answer", message));
+            }
+            Some(next) => after = next,
+        }
+    }
+    // Pages are ordered by id, but a transaction needs those with lower nonces before it.
+    all.sort_by_key(|signed| signed.transaction.nonce);
+    Ok(all)
 }
 
 /// The waiting transactions that are not in the field `waiting`, because the validator that

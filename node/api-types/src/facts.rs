@@ -341,6 +341,9 @@ pub struct BlockFacts {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(ignore))]
     pub transactions_detail: Option<Vec<ExtendedDetail>>,
+    /// Use this as `?from=` to get the next page of `transactions_detail`. Missing on the last page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub next: Option<u32>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]

@@ -53,6 +53,10 @@ pub struct Picture {
 pub struct PictureTransactions {
     /// Signed transactions in hex.
     pub transactions: Vec<String>,
+    /// Use this as `?after=` to get the next page. Missing on the last page.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
+    pub next: Option<TxId>,
 }
 
 /// What waited with one node.

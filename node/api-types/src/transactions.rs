@@ -110,11 +110,15 @@ impl TransactionAnswer {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct PendingTransactions {
-    /// The newest ones, with what they do.
+    /// A page of them with what they do, oldest first.
     #[cfg_attr(feature = "schema", schema(value_type = Vec<super::ExtendedAnswer>))]
     pub transactions: Vec<TransactionAnswer>,
     /// The number of all transactions that wait at this node.
     pub total: u64,
+    /// Use this as `?after=` to get the next page; null on the last page.
+    #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
+    pub next: Option<TxId>,
 }
 
 /// What a transaction would do in the next block.

@@ -2,8 +2,8 @@
 
 use super::{
     error::{ApiError, ApiResult, Json},
-    extract::{self, AttestationsQuery, Call, DetailsQuery, HASH_DIGITS, LightQuery, NoQuery},
-    past,
+    extract::{self, AttestationsQuery, Call, HASH_DIGITS, LightQuery, NoQuery},
+    page_size, past,
     types::{
         self, BlockFacts, ExtendedBlock, ExtendedDetail, Receipt, TransactionContent,
         TransactionDetail,
@@ -14,6 +14,17 @@ use ledger::{
     block::CommittedBlock, movement::BlockMovements, state::legacy::transaction_id, units::Height,
 };
 
+#[derive(Clone, Copy, serde::Deserialize, utoipa::IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub(super) struct DetailsQuery {
+    /// Include what each transaction does. If that is too large for one answer, the request fails with `too_large`.
+    #[serde(default)]
+    details: bool,
+    /// With `details`: only a page of them, from this position in the block on. Begin with 0, and continue with `next`.
+    from: Option<u32>,
+}
+
 #[utoipa::path(get, path = types::paths::BLOCK, tag = "chain", summary = "Show a block",
     params(("name" = String, Path, description = "A height, 8 or more hex digits of a hash, or `latest`", pattern = "^([0-9]+|latest|(0[xX])?[0-9a-fA-F]{8,64})$"), DetailsQuery),
     responses(
@@ -21,15 +32,28 @@ use ledger::{
         (status = "4XX", description = "The request is invalid, nothing was found, or the node no longer keeps it", body = types::ErrorDocument),
     ))]
 pub(super) fn block(node: &dyn NodeView, call: &Call) -> ApiResult<ExtendedBlock> {
-    let (name, DetailsQuery { details }) = call.named()?;
+    let (name, DetailsQuery { details, from }) = call.named()?;
+    if from.is_some() && !details {
+        let message = "`from` has no effect without details";
+        return Err(ApiError::bad_request(message, "add `details=true`"));
+    }
     let committed = named(name, |name| past::block(node, name));
     let committed = committed.map_err(|error| with_searched_blocks(node, name, error))?;
     let all = &committed.block.transactions;
     let mut facts = BlockFacts::default();
     let sent = all.iter().filter(|one| !one.transaction.is_made_by_node());
     facts.sent_transactions = sent.count() as u64;
-    let indexes = || Vec::from_iter((0..).take(all.len()));
-    facts.transactions_detail = details.then(|| extended_details(node, &committed, &indexes()));
+    if details {
+        let first = from.unwrap_or(0) as usize;
+        let indexes = Vec::from_iter((0..).take(all.len()).skip(first));
+        let mut details = extended_details(node, &committed, &indexes);
+        if from.is_none() {
+            page_size::check_whole(&details, "from=0")?;
+        } else if page_size::cut(&mut details) {
+            facts.next = indexes.get(details.len()).copied();
+        }
+        facts.transactions_detail = Some(details);
+    }
     let CommittedBlock {
         block,
         certificate,

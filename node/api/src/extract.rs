@@ -178,22 +178,9 @@ pub(super) struct MovementsQuery {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct BodiesQuery {
-    /// Only transactions with a higher id: the last one of the previous page.
+    /// Only transactions with a higher id: 64 zeros for the first page, and then the last id of the previous page.
     #[param(value_type = Option<String>, pattern = "^(0[xX])?[0-9a-fA-F]{64}$")]
     pub after: Option<ledger::hash::TxId>,
-}
-
-/// Which pending transactions to list.
-#[derive(Clone, Copy, Deserialize, IntoParams)]
-#[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
-pub(super) struct PendingQuery {
-    /// Only transactions that this account sends or receives, among the newest 1,000.
-    #[param(value_type = Option<String>, pattern = "^((0[xX])?[0-9a-fA-F]{64}|[tT]{2}1[0-9a-zA-Z]{58})$")]
-    pub account: Option<Address>,
-    /// Most transactions in the list, by default 20.
-    #[param(minimum = 1, maximum = 100)]
-    pub limit: Option<u64>,
 }
 
 /// Which events to send.
@@ -224,15 +211,6 @@ pub(super) struct EventsQuery {
 }
 
 /// Whether to describe transactions.
-#[derive(Clone, Copy, Deserialize, IntoParams)]
-#[serde(deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
-pub(super) struct DetailsQuery {
-    /// Include what each transaction does.
-    #[serde(default)]
-    pub details: bool,
-}
-
 #[derive(Clone, Copy, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]

@@ -269,7 +269,7 @@ pub trait Submitter: Sync {
     fn preview(&self, transaction: Untrusted<SignedTransaction>) -> Result<Preview, Refusal>;
     /// Makes a validator's approval of an upgrade durable, and passes it on.
     fn approve_upgrade(&self, approval: Untrusted<SignedTransaction>) -> Result<(), Refusal>;
-    /// The ids of all transactions in the mempool, newest first.
+    /// The ids of all transactions in the mempool, oldest first.
     fn pending_ids(&self) -> Vec<TxId>;
     /// Those of the given transactions that are pending.
     fn pending_transactions(&self, ids: Vec<TxId>) -> BoxFuture<'_, Vec<SignedTransaction>>;

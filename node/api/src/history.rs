@@ -5,6 +5,7 @@ use super::{
     error::{ApiError, ApiResult, Json},
     extract::{Call, HistoryQuery, shortened},
     inclusion::BlockProofs,
+    page_size::PageSize,
     past, query,
     types::{self, ExtendedDetail},
 };
@@ -18,12 +19,6 @@ use ledger::{
 const TRANSACTIONS_DEFAULT: u64 = 20;
 /// Most transactions on a page. Each may need a block to be read.
 const TRANSACTIONS_MAX: u64 = 100;
-/// A page ends once its transactions have this many hex digits and bytes of receipts.
-/// The JSON of a transaction can be
-/// five times as long as its digits, and clients read at most 64 MiB.
-const PAGE_DIGITS_MAX: usize = 8 << 20;
-/// What a movement counts as. Its JSON is at most five times as long, too.
-const MOVEMENT_DIGITS: usize = 40;
 
 /// [`types::History`], with the fields that its released items have no room for.
 #[derive(serde::Serialize)]
@@ -147,7 +142,7 @@ fn details(
 ) -> Result<(Vec<ExtendedDetail>, Vec<CertifiedHeader>), ApiError> {
     let mut headers = Vec::new();
     let mut details = Vec::with_capacity(positions.len());
-    let mut digits = 0;
+    let mut size = PageSize::default();
     for of_block in positions.chunk_by(|a, b| a.height == b.height) {
         let Some(first) = of_block.first() else {
             continue;
@@ -155,21 +150,16 @@ fn details(
         let block = past::block(node, &BlockName::Height(first.height))?;
         let indexes: Vec<u32> = of_block.iter().map(|at| at.index).collect();
         let proofs = proof.then(|| BlockProofs::new(&block));
-        headers.extend(proofs.as_ref().map(|proofs| proofs.certified.clone()));
+        if let Some(proofs) = &proofs {
+            size.add(&proofs.certified);
+            headers.push(proofs.certified.clone());
+        }
         for mut detail in extended_details(node, &block, &indexes) {
-            let inclusion = proofs
-                .as_ref()
-                .and_then(|all| all.inclusion(detail.base.index));
-            let receipt_page = inclusion.as_ref().and_then(|one| one.receipt_page.as_ref());
-            digits += receipt_page.map_or(0, |page| page.transaction.len());
-            detail.facts.inclusion = inclusion;
-            let receipt = detail.facts.receipt.iter();
-            let receipt =
-                receipt.map(|receipt| serde_json::to_vec(receipt).map_or(0, |text| text.len()));
-            digits += detail.facts.movements.as_ref().map_or(0, Vec::len) * MOVEMENT_DIGITS;
-            digits += detail.base.content.transaction.len() + receipt.sum::<usize>();
+            let index = detail.base.index;
+            detail.facts.inclusion = proofs.as_ref().and_then(|all| all.inclusion(index));
+            size.add(&detail);
             details.push(detail);
-            if digits >= PAGE_DIGITS_MAX {
+            if size.is_full() {
                 return Ok((details, headers));
             }
         }

@@ -38,6 +38,7 @@ mod node;
 mod nonces;
 mod origins;
 mod outcomes;
+mod page_size;
 mod past;
 mod pending;
 mod period;

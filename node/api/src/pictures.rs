@@ -3,15 +3,16 @@
 use super::{
     Api,
     error::{ApiError, ApiResult, Json},
-    extract::{self, Call, NoQuery, Path, Query, StateQuery},
-    picture_bodies,
+    extract::{self, BodiesQuery, Call, Path, Query, StateQuery},
+    page_size, picture_bodies,
     query::existing,
     types,
 };
-use crate::handle::{BlockName, NodeView, ReadError};
+use crate::handle::{Backend, BlockName, NodeView, ReadError};
 use axum::extract::State;
 use ledger::{
     codec,
+    hash::TxId,
     picture::{Picture, PicturePart, Pictures},
     transaction::SignedTransaction,
     units::Height,
@@ -52,15 +53,15 @@ pub(super) fn show(node: &dyn NodeView, call: &Call) -> ApiResult<types::Picture
 }
 
 #[utoipa::path(get, path = types::paths::PICTURE_TRANSACTIONS, tag = "snapshots", summary = "Download the transactions of a picture",
-    params(("height" = u64, Path, description = "A snapshot height")),
+    params(("height" = u64, Path, description = "A snapshot height"), BodiesQuery),
     responses(
-        (status = 200, description = "The transactions that waited at this height, as far as this node has them", body = types::PictureTransactions),
-        (status = "4XX", description = "The request is invalid, or the node does not have this picture", body = types::ErrorDocument),
+        (status = 200, description = "The transactions that waited at this height, as far as this node has them. With `after`, a page of them, ordered by id", body = types::PictureTransactions),
+        (status = "4XX", description = "The request is invalid, the node does not have this picture, or the transactions need pages (`too_large`)", body = types::ErrorDocument),
     ))]
 pub(super) async fn transactions(
     State(api): State<Api>,
     Path(height): Path,
-    Query(NoQuery {}): Query<NoQuery>,
+    Query(BodiesQuery { after }): Query<BodiesQuery>,
 ) -> ApiResult<types::PictureTransactions> {
     let height = extract::height(&height)?;
     let parts = api
@@ -70,10 +71,29 @@ pub(super) async fn transactions(
         })
         .await?;
     let found = picture_bodies::find(&api, parts, height).await?;
+    let answer = move |_: &dyn Backend| page_of(&found, after).map(Json);
+    api.blocking(answer).await
+}
 
-    Ok(Json(types::PictureTransactions {
-        transactions: found.iter().map(encoded).collect(),
-    }))
+/// All transactions in their order, or with `after` a page of them. Pages are ordered by id,
+/// because the other order changes as blocks are committed.
+fn page_of(
+    found: &[SignedTransaction],
+    after: Option<TxId>,
+) -> Result<types::PictureTransactions, ApiError> {
+    let mut listed = Vec::from_iter(found.iter().map(|signed| (signed.id(), signed)));
+    if let Some(after) = after {
+        listed.retain(|(id, _)| *id > after);
+        listed.sort_unstable_by_key(|(id, _)| *id);
+    }
+    let mut transactions = Vec::from_iter(listed.iter().map(|(_, signed)| encoded(signed)));
+    let mut next = None;
+    if after.is_none() {
+        page_size::check_whole(&transactions, &format!("after={}", TxId::default()))?;
+    } else if page_size::cut(&mut transactions) {
+        next = listed.get(transactions.len() - 1).map(|(id, _)| *id);
+    }
+    Ok(types::PictureTransactions { transactions, next })
 }
 
 fn encoded(signed: &SignedTransaction) -> String {

@@ -9,6 +9,7 @@ mod forms;
 mod history;
 mod inclusion;
 mod origins;
+mod pages;
 mod pictures;
 mod reading;
 mod socket;

@@ -106,9 +106,16 @@ async fn transactions_without_a_block_are_listed() {
         assert!(answer.transactions.iter().all(|t| t.content.is_some()));
         answer.transactions.iter().map(|t| t.id).collect()
     };
-    let ids: Vec<_> = sent.iter().rev().map(|t| Some(t.id())).collect();
+    let ids: Vec<_> = sent.iter().map(|t| Some(t.id())).collect();
     assert_eq!(list("").await, ids);
     assert_eq!(list("?limit=1").await, ids[..1]);
+    assert_eq!(list(&format!("?after={}", sent[0].id())).await, ids[1..]);
+    let committed = TxId::default();
+    assert_eq!(list(&format!("?after={committed}")).await, ids);
+    for (limit, next) in [(2, ids[1]), (3, None)] {
+        let path = format!("/v1/transactions?limit={limit}");
+        assert_eq!(api.read::<PendingTransactions>(&path).await.next, next);
+    }
     let sender = sent[0].transaction.sender.address();
     assert_eq!(list(&format!("?account={sender}")).await, ids);
     let stranger = Address([9; 32]);

@@ -54,10 +54,12 @@ impl StatusTable {
     /// Returns the ids of the dropped transactions.
     pub fn apply(&mut self, changes: Vec<MempoolChange>, now: Duration) -> Vec<TxId> {
         let mut ended = Vec::new();
-        for change in changes {
+        for (change, position) in changes.into_iter().zip(0..) {
             match change {
                 MempoolChange::Added(id) => {
-                    self.pending.insert(id, now);
+                    // Transactions that arrive together keep their order in lists by age.
+                    self.pending
+                        .insert(id, now + Duration::from_nanos(position));
                     self.dropped.forget(&id);
                 }
                 MempoolChange::Dropped {

@@ -26,7 +26,6 @@ use replica::{
     },
 };
 use std::{
-    cmp::Reverse,
     ops::ControlFlow,
     path::{Path, PathBuf},
     sync::{
@@ -163,10 +162,10 @@ impl TransactionTracker {
             .status_of_refused(last_valid, why, &self.index)
     }
 
-    /// The ids of all transactions in the mempool, newest first.
+    /// The ids of all transactions in the mempool, oldest first.
     pub fn pending(&self) -> Vec<TxId> {
         let mut pending: Vec<_> = lock(&self.table).pending().collect();
-        pending.sort_unstable_by_key(|(id, since)| (Reverse(*since), *id));
+        pending.sort_unstable_by_key(|(id, since)| (*since, *id));
         pending.into_iter().map(|(id, _)| id).collect()
     }
 

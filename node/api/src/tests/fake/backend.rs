@@ -435,8 +435,7 @@ impl Submitter for FakeNode {
 
     fn pending_ids(&self) -> Vec<TxId> {
         let inner = self.inner();
-        let newest_first = inner.pending.iter().rev();
-        newest_first.map(VerifiedTransaction::id).collect()
+        inner.pending.iter().map(VerifiedTransaction::id).collect()
     }
 
     fn pending_transactions(&self, ids: Vec<TxId>) -> BoxFuture<'_, Vec<SignedTransaction>> {
