@@ -4,7 +4,7 @@ use crate::{
     atomic_file::AtomicFile,
     collect::collect,
     completeness::Completeness,
-    error::{io_error, usage},
+    error::{io_error, store_error, usage},
     node_snapshot::NodeSnapshot,
     objects::{BucketSnapshot, check_chain, manifests},
     observer::Observer,
@@ -15,7 +15,7 @@ use crate::{
     trust::{check_same_chain, newer_snapshot},
 };
 use client::{Error, Result};
-use ledger::hash::ChainId;
+use ledger::{hash::ChainId, store::disk};
 use snapshot::{
     archive::{ArchiveError, ArchiveWriter, Section, UnverifiedArchive},
     manifest::Manifest,
@@ -102,7 +102,7 @@ impl Destination {
     /// Creates the folder for regular exports, and refuses a place of another chain.
     pub fn prepare(&self, chain: ChainId) -> Result {
         if let Self::Files(folder) | Self::Objects(BackupPlace::Folder(folder)) = self {
-            fs::create_dir_all(folder).map_err(|e| io_error("cannot create", folder, &e))?;
+            disk::create_dir(folder).map_err(store_error)?;
             exports_in(folder, chain)?;
             return check_chain(&BackupPlace::Folder(folder.clone()), chain);
         }
