@@ -7,7 +7,7 @@ from contextlib import closing
 from datetime import UTC, datetime
 
 from bookkeeping import Books, address, payments
-from harness.program import ROOT, eventually, example, stop
+from harness.program import ROOT, eventually, example, stop, text_of
 
 LARGE = 2**63 + 5
 EDITS = [
@@ -195,11 +195,12 @@ class Years(Books):
         stale = self.program("mirror verify stale.sqlite")["height"]
         eventually("the node prunes", lambda: program.status("testnet/node0")["earliest_block"] > stale + 1)
 
-        pruned = program("query statement carol")
+        self.assert_fails("query statement carol", 4, "incomplete")
+        pruned = program("query statement carol --allow-incomplete")
         self.assert_has(pruned, complete=False, opening=1_000_000, closing=1_000_000 - 120)
         self.assertEqual(pruned["unexplained"], -120 + len(pruned["lines"]))
         earliest = program.status("testnet/node0")["earliest_block"]
-        self.assertIsNotNone(program(f"query statement carol --since {earliest}")["closing"])
+        self.assertIsNotNone(program(f"query statement carol --since {earliest} --allow-incomplete")["closing"])
         self.assert_fails(f"query statement carol --since {then}", 3, "pruned")
         recent = program(f"query statement carol --since {height}")
         self.assert_has(recent, complete=True, opening=1_000_000 - 118)
@@ -230,7 +231,9 @@ class Years(Books):
         with closing(sqlite3.connect(program.folder / "whole.sqlite")) as sql:
             fees = sql.execute("SELECT sum(amount) FROM movements WHERE kind = 'fee'").fetchone()
         self.assertEqual(fees, (self.balances("--dir restored")[self.address_of("dave")] - 1_000_000,))
-        restored = program(f"query statement {early[0][0]} --dir restored")
+        self.assert_fails(f"query statement {early[0][0]} --dir restored", 4, "incomplete")
+        restored = program(f"query statement {early[0][0]} --dir restored --allow-incomplete")
+        self.assertEqual(len(text_of(program, f"query history {early[0][0]} --dir restored --csv").splitlines()), 2)
         self.assert_has(restored, complete=False, closing=1)
         self.assertEqual([line["amount"] for line in restored["lines"]], [1])
 

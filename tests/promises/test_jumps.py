@@ -184,7 +184,7 @@ class Gap(Line):
         eventually("the gap is filled", lambda: self.earliest("end") == 1 and not self.set_aside())
         self.assertEqual(self.program.status("end")["notices"], [])
         self.assertEqual(self.net.get("end", f"transactions/{self.payment.id}")["status"], "committed")
-        statement = f"query statement {PAYEE} --dir end --node {self.program.url('end')}"
+        statement = f"query statement {PAYEE} --allow-incomplete --dir end --node {self.program.url('end')}"
         [line] = eventually("the statement has the payment", lambda: self.program.run(statement)[1].get("lines"))
         self.assertIn(self.payment.id, str(line))
         self.assertEqual(self.program("verify ledger --dir end")["from"], 1)

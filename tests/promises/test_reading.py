@@ -74,9 +74,9 @@ class Newcomers(Scene):
         genesis = self.program.folder / "testnet/genesis.json"
         bob = self.program("keys show bob")["address"]
         for nodes, expected in ((urls, [[self.paid["id"]], True]), (urls[:2], [[], False])):
-            history = tintype.Client(*nodes, trust=tintype.Genesis.load(genesis)).history(account=bob)
+            history = tintype.Client(*nodes, trust=tintype.Genesis.load(genesis)).history(account=bob, allow_incomplete=True)
             self.assertEqual([[one.id for one in history], history.complete], expected)
-            body = f"""const {{ transactions, complete }} = await client.history({{ account: '{bob}' }});
+            body = f"""const {{ transactions, complete }} = await client.history({{ account: '{bob}' }}, {{ allowIncomplete: true }});
                 return [transactions.map((one) => one.id), complete];"""
             self.assertEqual(javascript(nodes, genesis, body), expected)
 
@@ -182,12 +182,14 @@ class PrunedAndBehind(Scene):
         self.assertEqual([one["id"] for one in first["transactions"] + second["transactions"]], self.ids)
         self.assert_has(first, complete=False, missing=[{"from": self.missing[0], "to": self.missing[1]}])
         self.assert_has(second, complete=True, next=None)
+        export = self.program.execute(f"query history {self.alice} --csv --dir pruned --node {','.join(self.urls)}")
+        self.assertEqual((export.returncode, export.stdout), (4, b""), "a gap in the middle")
 
     def test_the_clients_join_the_pages_of_both_nodes(self):
-        history = self.client().history(account=self.alice)
+        history = self.client().history(account=self.alice, allow_incomplete=True)
         self.assertEqual([one.id for one in history], self.ids)
         self.assertEqual((history.complete, history.missing), (False, (self.missing,)))
-        body = f"""const first = await client.history({{ account: '{self.alice}' }});
+        body = f"""const first = await client.history({{ account: '{self.alice}' }}, {{ allowIncomplete: true }});
             const second = await client.history({{ account: '{self.alice}' }}, {{ before: first.next }});
             return [[...first.transactions, ...second.transactions].map((one) => one.id), first.missing];"""
         missing = [{"from": self.missing[0], "to": self.missing[1]}]

@@ -157,11 +157,11 @@ class Values(Scene):
         height = net.height("a")
         self.wait_for_history("heavy", height)
         line = f"query history --space heavy --key \1 --limit 100 --dir a --min-height {height}"
-        # On a busy machine, a debug build can exceed the timeout of a request for such a page.
-        first = eventually("the first page arrives", lambda: self.program(line))
-        rest = eventually("the second page arrives", lambda: self.program(f"{line} --before {first['next']}"))
-        ids = [one["id"] for one in first["transactions"] + rest["transactions"]]
-        self.assertEqual((ids, rest["next"]), ([one.id for one in reversed(written)], None))
+        first = self.program(line)
+        self.assertLess(len(first["transactions"]), len(written))
+        rows = text_of(self.program, f"{line} --csv --before {first['next']}").splitlines()[1:]
+        ids = [one["id"] for one in first["transactions"]] + [row.split(",")[3] for row in rows]
+        self.assertEqual(ids, [one.id for one in reversed(written)])
 
     def test_the_largest_heights_are_refused(self):
         reads = ["block {0}", "accounts --height {0}", "history --space echo --before {0}-4294967296"]

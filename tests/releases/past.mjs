@@ -10,8 +10,8 @@ const { url, genesis, old, ids } = await json(process.stdin);
 const client = new Client(url, { trust: genesis });
 const record = { space: 'notes', key: 'hello' };
 
-assert.deepEqual((await client.history(record)).transactions, []);
-const { transactions } = await client.history(record, { past: true });
+await assert.rejects(client.history(record, { past: false }), { code: 'incomplete' });
+const { transactions } = await client.history(record);
 assert.deepEqual(
   transactions.map(({ id, verified }) => verified && id),
   ids,

@@ -226,10 +226,8 @@ class Migration(unittest.TestCase):
         subprocess.run(["node", RELEASES / "past.mjs"], input=given, text=True, check=True, timeout=3 * TIMEOUT_SECONDS)
 
     def assert_python_reads(self, client, old, ids):
-        self.assertEqual(list(client.history(space="notes", key=b"hello")), [])
-        self.assertEqual(
-            [one.verified and one.id for one in client.history(space="notes", key=b"hello", past=True)], ids
-        )
+        self.assertEqual(list(client.history(space="notes", key=b"hello", past=False, allow_incomplete=True)), [])
+        self.assertEqual([one.verified and one.id for one in client.history(space="notes", key=b"hello")], ids)
         events = islice(client.events(start=1, space="notes", key_prefix=b"hello"), len(ids))
         self.assertEqual([id for event in events for id in event.transaction_ids], ids[::-1])
         for block in reversed(old["blocks"]):

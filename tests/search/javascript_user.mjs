@@ -55,9 +55,9 @@ async function list(field, read, height) {
 }
 
 async function history(subject) {
-  const all = await client.history(subject, { past: true });
+  const all = await client.history(subject, { allowIncomplete: true });
   for (let page = all; page.next; all.transactions.push(...page.transactions)) {
-    page = await client.history(subject, { past: true, before: page.next });
+    page = await client.history(subject, { allowIncomplete: true, before: page.next });
     all.complete &&= page.complete;
   }
   return all;
@@ -95,7 +95,7 @@ function answer(request) {
     records: () => list('records', (page) => client.records(space, page), height),
     range: () => client.range(space, { height, limit, reverse }),
     history: () => history(account ? { account } : key ? { space, key } : { space }),
-    statement: () => client.statement(name, ...request.period),
+    statement: () => client.statement(name, ...request.period, { allowIncomplete: true }),
     tx: () => client.transaction(name),
     block: () => client.block(name),
     total: () => client.query(request.program, 'total'),

@@ -47,7 +47,7 @@ def events(start: int, until: int, after: Any, account: str | None, blocks: list
 
 
 def statement(account: str, *period: Any) -> Any:
-    found = client.statement(account, *period)
+    found = client.statement(account, *period, allow_incomplete=True)
     lines = [asdict(line) | {"from": line.from_} for line in found.lines]
     return asdict(found) | {"lines": lines, "missing": [{"from": first, "to": last} for first, last in found.missing]}
 
@@ -80,7 +80,7 @@ def answer(request: Any) -> Any:
             page = client.record_range(space, limit=request["limit"], reverse=request["reverse"], **at)
             return asdict(page) | {"records": [record(one) for one in page.records]}
         case "history":
-            history = client.history(account=request.get("account"), space=space, key=key, past=True)
+            history = client.history(account=request.get("account"), space=space, key=key, allow_incomplete=True)
             found_all = [{"id": one.id, "outcome": one.outcome} for one in history]
             ends = {"from_height": history.from_height, "to_height": history.to_height}
             return {"transactions": found_all, "complete": getattr(history, "complete", None), **ends}

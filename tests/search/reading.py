@@ -197,6 +197,10 @@ def read_history(world: World) -> None:
     expect(not lacking or lacking[0] < first, promise, f"{user.name} lacks blocks {lacking}; a node has {first} on")
     says_so = answer.get("complete") is False
     expect(not lacking or says_so, Promise.READ, f"{user.name} lacks blocks {lacking}, and does not say so")
+    if isinstance(user, CommandLine):
+        exported = user.export_history(request)
+        is_whole = exported is None or {id for id, _ in true_ones} <= set(exported)
+        expect(is_whole, Promise.READ, f"{user.name} exports only {exported}")
 
 
 @step(3, lambda world: can_send(world) and any(order.verdict.id for order in world.orders.all))

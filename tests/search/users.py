@@ -9,6 +9,7 @@ import json
 import re
 import select
 import shutil
+import shlex
 import subprocess
 import sys
 import tempfile
@@ -162,6 +163,12 @@ class CommandLine:
             return answer | joined | {"complete": answer.get("complete") and rest.get("complete")}
         return answer
 
+    def export_history(self, request: Any) -> list[str] | None:
+        """The ids in the CSV. `None` if the command fails, and it must then print nothing."""
+        done = self.program.execute(shlex.join(map(str, (*self.place, *self._query("history", request), "--csv"))))
+        expect(not (done.returncode and done.stdout), Promise.READ, f"{self.name} prints a part of a history")
+        return None if done.returncode else re.findall(r"(?m)^[^,]*,\d+,\d+,(\w{64}),", done.stdout.decode())
+
     def words_for(self, order: Any, key: str) -> list[object]:
         """The command that a user would type for these operations."""
         draft, operations = Transaction.decode(bytes.fromhex(order["draft"])), order["operations"]
@@ -224,7 +231,7 @@ class CommandLine:
                 return ["query", do, *of, *key]
             case "statement":
                 ends = zip(("--since", "--until"), request["period"], strict=True)
-                return ["query", do, request["name"], *(word for end in ends if end[1] for word in end)]
+                return ["query", do, request["name"], "--allow-incomplete", *(w for end in ends if end[1] for w in end)]
             case "total":
                 return ["program", "query", request["program"], do]
         return ["query", "tx" if do == "receipt" else do, *([request["name"]] if "name" in request else [])]

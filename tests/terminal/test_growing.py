@@ -107,7 +107,7 @@ class Mesh(Testnet):
         for _ in range(101):
             program("tx transfer dave bob 1 --node node2 --no-wait")
         self.assert_has(program("query pending"), complete=False)
-        self.assertIn(b"the list is cut: node2 holds 101", program.execute("query pending").stderr)
+        self.assertIn("node2 holds 101, and has listed 100", text_of(program, "query pending"))
         self.follow(self.failed_checks()["network"]["help"], "heal")
         eventually("nothing is pending", lambda: not program("query pending")["transactions"])
 

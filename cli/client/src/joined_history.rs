@@ -4,15 +4,16 @@
 //! several nodes together are whole down to the highest position at which one of them was cut.
 
 use crate::{
-    Client, Error, ProofChecker, Result,
+    CATCH_UP_TIMEOUT, Client, Error, ErrorKind, ProofChecker, Result,
     history::{CheckedPage, get_checked_page, position},
     paths,
+    statement::INDEX_POLL,
 };
 use api_types::{History, MovementsById, Receipt, Status, TransactionDetail};
 use ledger::{state::entries::Key, units::Height};
 use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
 use serde::Serialize;
-use std::cmp::Reverse;
+use std::{cmp::Reverse, time::Instant};
 
 /// The heights from `from` to `to`, both included.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -42,7 +43,8 @@ pub struct JoinedHistory {
 /// blocks that `client` lacks. That a node has left nothing out of its blocks is its word.
 ///
 /// # Errors
-/// Those of [`get_history`](crate::get_history) for `client`. What another node fails to add stays `missing`.
+/// `incomplete` if the page reaches blocks that no node has searched, unless
+/// [`ProofChecker::allow_incomplete`] accepts that. Those of [`get_history`](crate::get_history) for `client`.
 pub fn get_joined_history(
     node: (&ProofChecker<'_>, &Client),
     others: impl IntoIterator<Item = Client>,
@@ -91,6 +93,59 @@ fn get_joined(
             None => client.get::<Status>(paths::STATUS)?.height,
         },
     };
+    let mut others = others.filter(|other| other.url() != client.url());
+    let mut asked = Vec::new();
+    let deadline = Instant::now() + CATCH_UP_TIMEOUT;
+    loop {
+        let again = asked.clone().into_iter();
+        let mut all = again.chain(others.by_ref().inspect(|other| asked.push(other.clone())));
+        let joined = read_joined((checker, client), &mut all, subject, (before, top), limit)?;
+        if checker.allow_incomplete {
+            return Ok(joined);
+        }
+        // Under load, the index of a history lags behind the blocks.
+        if joined.page.to_height >= top || Instant::now() >= deadline {
+            return joined.without_gaps(limit);
+        }
+        std::thread::sleep(INDEX_POLL);
+    }
+}
+
+impl JoinedHistory {
+    /// Fails if blocks are missing between the start and the end of this page.
+    fn without_gaps(mut self, limit: usize) -> Result<Self> {
+        let Some(highest) = self.missing.last() else {
+            return Ok(self);
+        };
+        let page = &mut self.page;
+        // A full page has all that was asked for, so it is the next page that fails.
+        if page.next.is_none() && page.transactions.len() >= limit {
+            let last = page.transactions.last();
+            page.next = last.map(|last| format!("{}-{}", last.height, last.index));
+        }
+        let end = page.next.as_deref().and_then(position);
+        if end.is_some_and(|(height, _)| height > highest.to) {
+            return Ok(self);
+        }
+        let gaps = self.missing.iter();
+        let gaps = Vec::from_iter(gaps.map(|gap| format!("{} to {}", gap.from, gap.to))).join(", ");
+        let message = format!(
+            "the history is incomplete: no node that was asked has searched the blocks {gaps}"
+        );
+        Err(Error::new(ErrorKind::NotVerified, "incomplete", message)
+            .help("add a node that has these blocks, or use `tintype mirror` with a backup; `allow_incomplete` accepts a part")
+            .with_details(&serde_json::json!({"missing": self.missing})))
+    }
+}
+
+/// Reads the page below `before` once. `top` is the highest block that it should cover.
+fn read_joined(
+    (checker, client): (&ProofChecker<'_>, &Client),
+    others: &mut dyn Iterator<Item = Client>,
+    subject: (&Key, bool),
+    (before, top): (Option<&str>, Height),
+    limit: usize,
+) -> Result<JoinedHistory> {
     let CheckedPage {
         page,
         mut movements,
@@ -98,7 +153,6 @@ fn get_joined(
         mut verified,
     } = get_page((checker, client), subject, before, limit)?;
     let mut pages = vec![page];
-    let mut others = others.filter(|o| o.url() != client.url());
     let mut missing = missing_from(&pages, top);
     while let Some(gap) = missing.last().copied()
         && let Some(other) = others.next()

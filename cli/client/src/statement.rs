@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 
 /// The most lines of a statement. They take about 200 MB.
 pub const STATEMENT_LINES_MAX: usize = 1_000_000;
-const INDEX_POLL: Duration = Duration::from_millis(200);
+pub(crate) const INDEX_POLL: Duration = Duration::from_millis(200);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
@@ -80,7 +80,8 @@ struct Anchor {
 /// a part, and the statement that lacks the fewest heights is returned.
 ///
 /// # Errors
-/// [`ErrorKind::NotVerified`] if the lines contradict the proven balances, and `too_large` for more
+/// `incomplete` if the statement is not `complete`, unless [`ProofChecker::allow_incomplete`] accepts
+/// that. `verification_failed` if the lines contradict the proven balances, and `too_large` for more
 /// than [`STATEMENT_LINES_MAX`] lines.
 pub fn get_statement(
     (checker, client): (&ProofChecker<'_>, &Client),
@@ -136,7 +137,37 @@ pub fn get_statement(
             _ => {}
         }
     }
+    if !checker.allow_incomplete {
+        best.check_complete()?;
+    }
     Ok(best)
+}
+
+impl Statement {
+    /// # Errors
+    /// `incomplete` unless both balances and all lines are known.
+    pub fn check_complete(&self) -> Result {
+        if self.complete {
+            return Ok(());
+        }
+        let gaps = self.missing.iter();
+        let gaps = Vec::from_iter(gaps.map(|gap| format!("{} to {}", gap.from, gap.to))).join(", ");
+        let (why, help) = if gaps.is_empty() {
+            (
+                "a block after the period; that time has not come, or the nodes are behind".into(),
+                "leave out `until`, or ask again later",
+            )
+        } else {
+            (
+                format!("all movements of the blocks {gaps}"),
+                "add a node that has executed these blocks, begin after them, or use `tintype mirror`",
+            )
+        };
+        let message = format!("the statement is incomplete: no node that was asked has {why}");
+        Err(Error::new(ErrorKind::NotVerified, "incomplete", message)
+            .help(format!("{help}; `allow_incomplete` accepts a part"))
+            .with_details(&serde_json::json!({"missing": self.missing})))
+    }
 }
 
 /// Whether `last` is the last block before the time `end`, as the next certified block shows.

@@ -36,7 +36,7 @@ impl Command {
                 ),
                 QueryCommand::History(_) => ("transactions", TRANSACTIONS),
                 QueryCommand::Block { .. } => ("transactions_detail", TRANSACTIONS),
-                QueryCommand::Pending => (
+                QueryCommand::Pending(_) => (
                     "transactions",
                     &["id", "sender", "nonce", "nodes", "operations"],
                 ),

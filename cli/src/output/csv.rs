@@ -41,22 +41,7 @@ impl CsvList {
             }
             writer.finish()
         });
-        // A table has no place for these.
-        if field("next") != "null" {
-            out.note(&format!(
-                "warning: the list continues at {}; see --help for how to get more",
-                field("next")
-            ));
-        } else if field("complete") == "false"
-            && field("closed") == "false"
-            && field("missing") == "[]"
-        {
-            out.note("warning: the period is not closed: no node that was asked has a block after --until");
-        } else if field("complete") == "false" {
-            out.note(
-                "warning: the list may be incomplete; run the command without --csv to see why",
-            );
-        }
+        // A table has no place for this.
         if field("verified") == "false" {
             out.note("warning: the list is not verified");
         }

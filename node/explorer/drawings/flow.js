@@ -29,8 +29,9 @@ export function flow(summary) {
   const { nodes, last } = summary;
   const waiting = nodes.filter((node) => node.answers);
   const most = Math.max(...waiting.map((node) => node.waiting), 0);
+  const atLeast = waiting.length < nodes.length ? 'At least ' : '';
   const label = last
-    ? `${counted(most, 'transaction')} pending. Block ${count(last.height)} has ${counted(last.sent, 'transaction')}.`
+    ? `${atLeast}${counted(most, 'transaction')} pending. Block ${count(last.height)} has ${counted(last.sent, 'transaction')}.`
     : '';
   const height = isQuiet(summary) ? HEIGHT_QUIET : HEIGHT;
   const bottom = height - BELOW;

@@ -6,7 +6,7 @@ import { link, text } from '../lib/routes.js';
 import { count } from '../lib/text.js';
 import { history } from './history.js';
 import { movementsOfAccount } from './movements.js';
-import { card, facts, hash, heading, nodeLink, source, transactions } from './parts.js';
+import { card, command, facts, hash, heading, nodeLink, source, transactions } from './parts.js';
 import { referenceForm } from './search-state.js';
 
 /** @type {View} */
@@ -22,10 +22,10 @@ export const account = {
     ]);
     if (route.at !== undefined) return { found, past, movements, waiting: [] };
     const pending = await chain.client.get(`/v1/transactions?account=${found.address}`);
-    return { found, past, movements, waiting: pending.transactions };
+    return { found, past, movements, waiting: pending.transactions, hasMore: Boolean(pending.next) };
   },
 
-  show(context, { found, past, movements, waiting }) {
+  show(context, { found, past, movements, waiting, hasMore }) {
     const { chain, names, network, route } = context;
     const { address, balance, nonce, entries, deposit } = found;
     const node = network.nodes.find((one) => one.address === address);
@@ -46,7 +46,14 @@ export const account = {
       h(
         'div',
         { class: 'column two-thirds' },
-        waiting.length > 0 && card('list', 'Pending', null, transactions(waiting, names)),
+        (waiting.length > 0 || hasMore) &&
+          card(
+            'list',
+            'Pending',
+            'oldest first',
+            waiting.length > 0 && transactions(waiting, names),
+            hasMore && h('p', { class: 'caption' }, 'More may be pending. To list all, run ', command('tintype query pending --csv')),
+          ),
         history.show(context, past, 'What it sent and received'),
         movementsOfAccount.show(context, address, movements),
       ),

@@ -22,7 +22,7 @@ export const history = {
   async load({ client, genesis }, of, local, at, failed = false) {
     // Nodes of earlier releases refuse this parameter, so it is sent only where there is a past.
     const past = Boolean(genesis.continues);
-    const read = (page) => client.history(of, { ...page, verify: false, past, failed });
+    const read = (page) => client.history(of, { ...page, verify: false, past, failed, allowIncomplete: true });
     try {
       // Each transaction links to its page, which verifies it.
       const before = at === undefined ? undefined : `${at + 1}-0`;
@@ -62,7 +62,7 @@ export const history = {
       'list',
       title,
       note,
-      found.length > 0 ? transactions(found, names, { hasTimes: true }) : !isCut && empty('There is none.'),
+      found.length > 0 ? transactions(found, names, { hasTimes: true }) : !isCut && !next && empty('There is none.'),
       isCut && h('p', { class: 'caption' }, `This history ${begins}. No node that was asked has searched the blocks ${gaps}.`),
       next && h('button', { onclick: more }, 'Show older ones'),
       error && h('p', { class: 'problem' }, `The node did not answer this: ${error.message}.`),

@@ -46,7 +46,7 @@ export const now = {
         'Pending, then final',
         legend(network),
         flow(network),
-        isQuiet(network) && (network.tolerance?.spare_power ?? 0) >= 0 && invitation,
+        isQuiet(network) && (network.tolerance?.spare_power ?? 0) >= 0 && invitation(network),
       ),
       h('div', { class: 'column wide' }, agreement(context, VERDICTS_MAX), liveTransactions(context), hasRoom && latestBlocks(context)),
       h('div', { class: 'column narrow' }, joining(network), charts(context), !hasRoom && latestBlocks(context)),
@@ -87,7 +87,11 @@ function figures({ last, now, speed, chain, nodes, height }) {
     .flatMap((part, index) => [index > 0 && ' · ', part]);
 }
 
-const invitation = h('p', { class: 'caption' }, 'No pending transactions. To see transactions flow: ', command('tintype bench --rate 50'));
+/** A node that does not answer may hold transactions. @type {(network: Summary) => Content} */
+function invitation({ nodes }) {
+  const none = nodes.every(({ answers }) => answers) && 'No pending transactions. ';
+  return h('p', { class: 'caption' }, none, 'To see transactions flow: ', command('tintype bench --rate 50'));
+}
 
 /** @type {(network: Summary) => string} */
 function legend({ bars }) {

@@ -192,7 +192,7 @@ impl Request {
             "statement" => {
                 let address = name.parse().expect("an address");
                 let (since, until) = (self.period.0.as_deref(), self.period.1.as_deref());
-                let others = nodes.to_vec();
+                let (checker, others) = (&checker.clone().allow_incomplete(true), nodes.to_vec());
                 let found = client::get_statement((checker, node), others, &address, since, until)?;
                 json!(found)
             }
@@ -285,6 +285,7 @@ impl Request {
             None if key.is_empty() => Key::Space(space),
             None => Key::Record { space, key },
         };
+        let checker = &checker.clone().allow_incomplete(true);
         let read = |before: Option<&str>| {
             client::get_joined_history((checker, node), nodes.to_vec(), &subject, before, 7)
         };

@@ -62,7 +62,8 @@ impl Bulk<'_> {
 
     fn history(&self, subject: &Key, before: Option<&str>) -> Result<Vec<TransactionDetail>> {
         let ask = |node: &Client| {
-            let (checker, others) = (self.payer.checker.asking(node), self.payer.nodes.clone());
+            let checker = self.payer.checker.asking(node).allow_incomplete(true);
+            let others = self.payer.nodes.clone();
             get_joined_history((&checker, node), others, subject, before, PAGE_TRANSACTIONS)
         };
         // The rows are done, so a node without proofs for histories is not worth a wait.

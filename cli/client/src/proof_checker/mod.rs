@@ -46,6 +46,8 @@ pub struct ProofChecker<'a> {
     height: Option<u64>,
     /// Whether to accept answers that cannot be verified.
     allow_unverified: bool,
+    /// Whether to accept histories and statements that lack blocks.
+    pub(crate) allow_incomplete: bool,
     accepts_any_age: bool,
     /// Takes the place of a node's headers.
     trust_path: Option<TrustPath>,
@@ -77,6 +79,7 @@ impl<'a> ProofChecker<'a> {
             client: Some(client),
             height: None,
             allow_unverified: false,
+            allow_incomplete: false,
             accepts_any_age: false,
             trust_path: None,
             keeps_absence_proofs: false,
@@ -97,6 +100,7 @@ impl<'a> ProofChecker<'a> {
             client: None,
             height: None,
             allow_unverified: false,
+            allow_incomplete: false,
             accepts_any_age: false,
             trust_path: None,
             keeps_absence_proofs: false,
@@ -111,6 +115,7 @@ impl<'a> ProofChecker<'a> {
             client: None,
             height: None,
             allow_unverified: false,
+            allow_incomplete: false,
             accepts_any_age: false,
             trust_path: None,
             keeps_absence_proofs: false,
@@ -122,6 +127,16 @@ impl<'a> ProofChecker<'a> {
     pub fn allow_unverified(self, allow_unverified: bool) -> Self {
         Self {
             allow_unverified,
+            ..self
+        }
+    }
+
+    /// Sets whether to accept a history or a statement of which the nodes have only a part. Its
+    /// field `missing` then says what it lacks.
+    #[must_use]
+    pub fn allow_incomplete(self, allow_incomplete: bool) -> Self {
+        Self {
+            allow_incomplete,
             ..self
         }
     }
@@ -162,6 +177,7 @@ impl<'a> ProofChecker<'a> {
             client: Some(client),
             height: self.height,
             allow_unverified: self.allow_unverified,
+            allow_incomplete: self.allow_incomplete,
             accepts_any_age: self.accepts_any_age,
             trust_path: None,
             keeps_absence_proofs: self.keeps_absence_proofs,

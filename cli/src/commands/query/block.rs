@@ -1,14 +1,13 @@
 //! `tintype query block`: a committed block, verified with its certified header.
 
-use super::Query;
+use super::{Query, incomplete};
 use crate::{
-    failure::Result,
-    nodes::{context::Context, proofs::verification_text},
+    failure::{Failure, Result},
+    nodes::proofs::verification_text,
     output::table::{fields, grouped, table},
     text::{history::summary, proven::BlockContent},
 };
 use client::{
-    Client,
     api::{self, ExtendedDetail},
     paths,
 };
@@ -18,8 +17,8 @@ use serde_json::{Value, json};
 pub(super) const LACKS_CONTENT: &str = "no: the node has not sent the operations";
 
 pub(super) fn show_block(query: &Query<'_>, name: &str) -> Result {
-    let (context, checker, client) = (query.context, query.checker, query.client);
-    let (block, movements) = get_detailed_block(context, client, name)?;
+    let (context, checker) = (query.context, query.checker);
+    let (block, movements) = get_detailed_block(query, name)?;
     let verified = checker.verify_block(&block, name)?;
     let content = BlockContent::of(&block);
     // An older node sends none.
@@ -35,6 +34,9 @@ pub(super) fn show_block(query: &Query<'_>, name: &str) -> Result {
             json!(details)
         };
         document["sent_transactions"] = sent.into();
+    }
+    if block.transactions_detail.is_none() && context.out.csv().is_some() {
+        document["transactions_detail"] = json!([]);
     }
     let names = query.names();
     let proposer = names.show(&block.proposer);
@@ -73,24 +75,47 @@ pub(super) fn show_block(query: &Query<'_>, name: &str) -> Result {
     Ok(())
 }
 
-/// The first block of a restored chain can have more details than one answer holds.
-fn get_detailed_block(
-    context: &Context,
-    client: &Client,
-    name: &str,
+/// Falls back to the ids if the details do not arrive. Nodes up to release 0.1.7 send them in one
+/// answer, however large it is.
+fn get_detailed_block(query: &Query<'_>, name: &str) -> Result<(api::Block, api::MovementsById)> {
+    let client = query.client;
+    let error = match client.get_with_movements(&(paths::block(&name) + "?details=true")) {
+        Ok(whole) => return Ok(whole),
+        Err(error) if error.code == "behind" => return Err(error.into()),
+        Err(error) => error,
+    };
+    let block = client.get(&paths::block(&name))?;
+    if error.code == "too_large" {
+        return add_details_in_pages(query, block);
+    }
+    let message = format!("only the ids of the transactions are available (--json): {error}");
+    if query.args.needs_whole_list(query.context) {
+        return Err(incomplete(message, "try again, or ask another --node"));
+    }
+    query.context.out.note(&format!("warning: {message}"));
+    Ok((block, api::MovementsById::default()))
+}
+
+fn add_details_in_pages(
+    query: &Query<'_>,
+    mut block: api::Block,
 ) -> Result<(api::Block, api::MovementsById)> {
-    client
-        .get_with_movements(&(paths::block(&name) + "?details=true"))
-        .or_else(|error| {
-            if error.code == "behind" {
-                return Err(error.into());
-            }
-            let block = client.get(&paths::block(&name))?;
-            context.out.note(&format!(
-                "warning: only the ids of the transactions are available (--json): {error}"
-            ));
-            Ok((block, api::MovementsById::default()))
-        })
+    let (mut details, mut movements) = (Vec::new(), api::MovementsById::default());
+    let path = paths::block(&block.height);
+    while details.len() < block.transactions.len() {
+        let path = format!("{path}?details=true&from={}", details.len());
+        let (page, its): (api::Block, _) = query.client.get_with_movements(&path)?;
+        let page = page.transactions_detail.unwrap_or_default();
+        let mut pairs = page.iter().zip(&block.transactions[details.len()..]);
+        if page.is_empty() || !pairs.all(|(detail, id)| detail.content.belongs_to(id)) {
+            let message = "a page of the block's transactions does not match the block";
+            return Err(Failure::failed("bad_answer", message).help("ask another --node"));
+        }
+        details.extend(page);
+        movements.append(its);
+    }
+    block.transactions_detail = Some(details);
+    Ok((block, movements))
 }
 
 /// The JSON document of a block. It has the header and the certificate even without `--proof`.

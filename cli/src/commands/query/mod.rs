@@ -18,7 +18,7 @@ mod upgrade;
 pub use crate::text::history::{NO_FAILED_CALLS, summary};
 
 use crate::{
-    failure::{Failure, Result},
+    failure::{Exit, Failure, Result},
     governance::changes::validator_names,
     names::Names,
     nodes::{
@@ -59,6 +59,9 @@ pub struct QueryArgs {
     /// Include the proof in the JSON output, to check it later with `tintype verify answer`
     #[arg(long, global = true)]
     pub proof: bool,
+    /// Accept a statement, or a list in CSV, of which the nodes have only a part
+    #[arg(long, global = true)]
+    pub allow_incomplete: bool,
     /// Verify answers from this block, not from the genesis
     #[arg(long, global = true, value_name = "HEIGHT:HASH")]
     pub trust: Option<Checkpoint>,
@@ -67,6 +70,11 @@ pub struct QueryArgs {
 }
 
 impl QueryArgs {
+    /// Whether a list must fail if it lacks anything. Text and JSON say what they lack, but CSV cannot.
+    const fn needs_whole_list(&self, context: &Context) -> bool {
+        context.out.csv().is_some() && !self.allow_incomplete
+    }
+
     /// Runs `show` with the first node that has the data, and with the checker for its answers.
     fn read(&self, context: &Context, show: &dyn Fn(&Query<'_>) -> Result) -> Result {
         let reading = Reading::new(context, self.reading, self.trust)?;
@@ -189,6 +197,12 @@ impl Query<'_> {
     }
 }
 
+/// The failure of an export that lacks a part. `remedy` says how to get the rest.
+fn incomplete(message: String, remedy: &str) -> Failure {
+    Failure::new(Exit::Disagreement, "incomplete", message)
+        .help(format!("{remedy}; --allow-incomplete accepts a part"))
+}
+
 /// The state that an answer comes from, and whether the answer was verified.
 type Proven<'a> = (&'a api::StateProof, bool);
 
@@ -231,8 +245,8 @@ pub enum QueryCommand {
         /// Transaction id, or its first 8 or more digits
         id: String,
     },
-    /// List the pending transactions, and the nodes that hold them
-    Pending,
+    /// List the pending transactions, oldest first, and the nodes that hold them
+    Pending(pending::PendingArgs),
     /// Show a block and its transactions
     Block {
         /// Height, hash (or its first 8 or more digits), or `latest`
@@ -259,7 +273,7 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
     let has_no_proof = matches!(
         args.command,
         QueryCommand::Fees
-            | QueryCommand::Pending
+            | QueryCommand::Pending(_)
             | QueryCommand::Members
             | QueryCommand::Changes
             | QueryCommand::Upgrade
@@ -284,7 +298,7 @@ pub fn run(context: &Context, args: &QueryArgs) -> Result {
         return Err(Failure::usage(message).help("remove --height"));
     }
     let names_a_block = args.height.or(args.min_height).is_some() || args.trust.is_some();
-    if names_a_block && matches!(args.command, QueryCommand::Pending) {
+    if names_a_block && matches!(args.command, QueryCommand::Pending(_)) {
         let message = "pending transactions are in no block";
         return Err(Failure::usage(message).help("remove --height, --min-height and --trust"));
     }
@@ -327,7 +341,7 @@ fn show(context: &Context, args: &QueryArgs) -> Result {
             let name = typed::block_name(block)?;
             read(&|query| query.checker.find(|| block::show_block(query, &name)))
         }
-        QueryCommand::Pending => pending::run(context),
+        QueryCommand::Pending(what) => pending::run(context, args, what),
         QueryCommand::Validators => read(&show_validators),
         QueryCommand::Upgrade => upgrade::show_upgrade(context, args),
         QueryCommand::Changes => read(&changes::list_changes),

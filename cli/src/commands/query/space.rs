@@ -12,7 +12,7 @@ use client::{SpaceRecords, api, get_first_records, get_range, paths};
 use ledger::{state::key_order::KeyRange, units::Height};
 use serde_json::json;
 
-/// The records in a list without --limit and --all.
+/// The records in a list without --limit, --all and --csv.
 const LIMIT_DEFAULT: usize = 100;
 
 #[derive(Clone, Debug, Args)]
@@ -34,7 +34,7 @@ pub struct SpaceArgs {
     /// Begin with the highest key
     #[arg(long)]
     reverse: bool,
-    /// Number of records to show [default: 100, or all with --all]
+    /// Number of records to show [default: 100, or all with --all or --csv]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     limit: Option<u64>,
     /// Read the prefix and the keys as hex
@@ -111,7 +111,8 @@ fn get_list(
     let (checker, client, height) = (query.checker, query.client, query.args.height.map(Height));
     let limit = space.limit.and_then(|limit| usize::try_from(limit).ok());
     if !space.all {
-        let limit = limit.unwrap_or(LIMIT_DEFAULT);
+        let is_export = query.context.out.csv().is_some();
+        let limit = limit.unwrap_or(if is_export { usize::MAX } else { LIMIT_DEFAULT });
         let found = get_range(checker, client, (&space.space, range), limit, height)?;
         let list = SpaceRecords {
             records: found.records,
@@ -159,7 +160,11 @@ fn list_records(query: &Query<'_>, space: &SpaceArgs, range: &KeyRange) -> Resul
     pairs.extend(query.state_pairs((state, verified)));
     pairs.push(("complete", complete.into()));
     let text = || fields(&pairs) + &record_table(&records) + more.as_deref().unwrap_or_default();
-    query.print((state, verified), document, &text)
+    query.print((state, verified), document, &text)?;
+    if let Some(more) = more.filter(|_| query.context.out.csv().is_some()) {
+        query.context.out.note(more.trim());
+    }
+    Ok(())
 }
 
 /// The options that select the keys of a range. They are in hex unless a shell passes all as they are.

@@ -1,8 +1,8 @@
 //! `tintype query statement`: the balance of an account before and after a period, and each change.
 
-use super::{Query, QueryArgs};
+use super::{Query, QueryArgs, incomplete};
 use crate::{
-    failure::Result,
+    failure::{Failure, Result},
     names::Names,
     nodes::context::Context,
     output::table::{fields, grouped, or_dash, short, table},
@@ -10,6 +10,7 @@ use crate::{
 use clap::Args;
 use client::{Statement, StatementLine, get_statement};
 use ledger::{hash::Address, units::Amount};
+use serde_json::json;
 
 #[derive(Clone, Debug, Args)]
 pub struct StatementArgs {
@@ -28,20 +29,26 @@ pub(super) fn run(context: &Context, args: &QueryArgs, what: &StatementArgs) -> 
     let names = Names::of_chain(context);
     let address = names.address(&what.account)?;
     let shown = args.read(context, &|query: &Query<'_>| {
-        let (node, others) = ((query.checker, query.client), query.others());
+        let checker = query.checker.clone().allow_incomplete(true);
         let statement = get_statement(
-            node,
-            others,
+            (&checker, query.client),
+            query.others(),
             &address,
             what.since.as_deref(),
             what.until.as_deref(),
         )?;
+        if let Err(error) = statement.check_complete() {
+            if !args.allow_incomplete {
+                return Err(refusal(error.message, &statement));
+            }
+            if context.out.csv().is_some() {
+                context.out.note(&format!("warning: {}", error.message));
+            }
+        }
         // Only CSV has a use for the unit.
         let unit = context.out.csv().and_then(|_| query.names.shown_unit());
-        let document = client::api::Extended::new(
-            &statement,
-            unit.map(|unit| serde_json::json!({"unit": unit})),
-        );
+        let document =
+            client::api::Extended::new(&statement, unit.map(|unit| json!({"unit": unit})));
         context
             .out
             .result(&document, || text(&statement, &query.names));
@@ -51,9 +58,21 @@ pub(super) fn run(context: &Context, args: &QueryArgs, what: &StatementArgs) -> 
         "not_found" if failure.message.starts_with("there is no path") => failure
             .help("the nodes run an older release: update them, or use `tintype mirror`"),
         "pruned" => failure.help("no node has the blocks of that time: give a height or a later time, or use `tintype mirror` with a backup"),
-        "bad_request" => crate::failure::Failure::usage(failure.message).help(failure.help),
+        "bad_request" => Failure::usage(failure.message).help(failure.help),
         _ => failure,
     })
+}
+
+fn refusal(message: String, statement: &Statement) -> Failure {
+    let Some(last) = statement.missing.last() else {
+        return incomplete(message, "leave out --until, or ask again later");
+    };
+    let mut remedy = "ask a --node that has executed these blocks, or compute the movements with `tintype mirror ledger.sqlite --once`, from a node or a backup (--from) that has the blocks".to_owned();
+    if last.to < statement.until {
+        remedy += &format!("; --since {} begins after them", last.to.next());
+    }
+    incomplete(message, &remedy)
+        .with_details(&json!({"complete": false, "missing": statement.missing}))
 }
 
 fn text(statement: &Statement, names: &Names) -> String {
@@ -124,7 +143,7 @@ fn completeness(statement: &Statement) -> String {
         }
         (false, _) if statement.missing.is_empty() => "no: no node that was asked has a block after --until; that time has not come, or they are behind".into(),
         (false, _) => format!(
-            "no: no node that was asked has all movements of the blocks {}; `tintype mirror` finds them by executing these blocks, also from a backup",
+            "no: no node that was asked has all movements of the blocks {}",
             Vec::from_iter(gaps).join(", ")
         ),
     }

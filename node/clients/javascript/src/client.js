@@ -2,7 +2,7 @@
 // The file is long because it is one public class, with a method for each kind of read.
 
 import { checkAge, MAX_AGE_MS, maxAgeOf } from './age.js';
-import { checkedBlock } from './block.js';
+import { checkedBlock, requestDetailedBlock } from './block.js';
 import { mostTelling, newerNodes } from './choice.js';
 import { checkPlainHttp, Endpoint, endpointsOf } from './endpoint.js';
 import { readEntry, readPage, source } from './entries.js';
@@ -12,7 +12,7 @@ import { FOR_SENDERS } from './evidence.js';
 import { ABSENT, Freshness } from './freshness.js';
 import { hasCryptography } from './hash.js';
 import { toHex } from './hex.js';
-import { despitePruning, joinPages } from './history.js';
+import { despitePruning, joinPages, withoutGaps } from './history.js';
 import { genesisIn, query, request } from './http.js';
 import { readIdentity } from './identity.js';
 import { withPaths } from './inclusion.js';
@@ -27,7 +27,7 @@ import { methodName, programAddress, programFailure, programName, programsAmong,
 import { AT_ONE_NODE, isAbsence, readReference, readUnit } from './references.js';
 import { readerOf, saveProof } from './save-proof.js';
 import { checkKey, Sender } from './sender.js';
-import { momentText, readStatement } from './statement.js';
+import { checkComplete, momentText, readStatement } from './statement.js';
 import { Verifier } from './verifier.js';
 
 /** @typedef {import('./endpoint.js').Target} Target */
@@ -396,7 +396,8 @@ export class Client {
     const { details, minHeight } = options;
     name = digitsOf('a block', `${name}`, /^(latest|\d{1,20}|[0-9a-f]{8,64})$/);
     const read = async (/** @type {CheckedNode} */ from) => {
-      const answer = await request(from.node, `/v1/blocks/${name}${query({ details })}`).catch((error) => this.#failIfCurrent(from, options, error));
+      const asked = details ? requestDetailedBlock(from.node, `${name}`) : request(from.node, `/v1/blocks/${name}`);
+      const answer = await asked.catch((error) => this.#failIfCurrent(from, options, error));
       const header = await from.verifyHeader(answer, undefined, name !== 'latest');
       return checkedBlock(answer, header, name, details);
     };
@@ -413,17 +414,19 @@ export class Client {
 
   /**
    * The transactions of an account, a space or a record, newest first. `before` is `next` of the page before. Each one is verified with its
-   * path, unless `verify` is false. That none is missing is the word of the node. `past` adds the chains that this one continues.
-   * What one node lacks comes from the others. With only `space`, `failed` adds the failed calls of its program.
+   * path, unless `verify` is false. That none is missing is the word of the node. `past` includes the chains that this one continues,
+   * and is true by default. What one node lacks comes from the others. A page that reaches blocks which no node has searched is the error
+   * `incomplete`, unless `allowIncomplete` is set. With only `space`, `failed` adds the failed calls of its program.
    * @param {{ account: string } | { space: string, key?: string | Uint8Array }} of
-   * @param {Fresh & { before?: string | null, limit?: number, verify?: boolean, past?: boolean, failed?: boolean }} [page]
+   * @param {Fresh & { before?: string | null, limit?: number, verify?: boolean, past?: boolean, failed?: boolean,
+   *   allowIncomplete?: boolean }} [page]
    * @returns {Promise<{ transactions: (TransactionDetail & { verified: boolean })[], next: string | null, from_height: number,
    *   to_height: number, complete: boolean, missing: import('./history.js').Heights[] }>}
    */
   async history(of, page = {}) {
     if (isMapped(arguments)) page = {};
-    checkOptions(page, ['before', 'limit', 'verify', 'past', 'failed', ...FRESH]);
-    const { verify = true, before, limit, past, failed, minHeight, maxAge } = page;
+    checkOptions(page, ['before', 'limit', 'verify', 'past', 'failed', 'allowIncomplete', ...FRESH]);
+    const { verify = true, before, limit, past = true, failed, allowIncomplete, minHeight, maxAge } = page;
     const { account } = /** @type {any} */ (of) ?? {};
     if (isPrefix(account)) of = { ...of, account: (await this.account(account, { minHeight, maxAge: Infinity })).address };
     const { subject, read } = historyOf(of);
@@ -436,25 +439,28 @@ export class Client {
     return this.#read({ minHeight }, async (from) => {
       // The index of a history can lag behind the node's blocks.
       const head = before ? 0 : (await headOf(from.node)).height;
-      const [first] = await Promise.all([readFrom(from.node, before), before || this.#checkAgeAt(from, { maxAge }, head)]);
-      return joinPages(first, { before, limit, head }, this.#others(from.node), readFrom);
+      const join = async () => {
+        const [first] = await Promise.all([readFrom(from.node, before), before || this.#checkAgeAt(from, { maxAge }, head)]);
+        return joinPages(first, { before, limit, head }, this.#others(from.node), readFrom);
+      };
+      return allowIncomplete ? join() : withoutGaps(join, { limit, head });
     });
   }
 
   /**
    * The balance of an account before and after a period, and each change. Both ends are included; by default they are the first and the
-   * latest block. If a node lacks a part, the others are asked. Lines that contradict the balances are the error `verification_failed`, and
-   * more than a million are `too_large`.
+   * latest block. If a node lacks a part, the others are asked. If none has all of it, the error is `incomplete`, unless
+   * `allowIncomplete` is set. Lines that contradict the balances are `verification_failed`, and more than a million are `too_large`.
    * @param {string} account
    * @param {import('./statement.js').Moment | null} [since]
    * @param {import('./statement.js').Moment | null} [until]
-   * @param {Fresh} [options]
+   * @param {Fresh & { allowIncomplete?: boolean }} [options]
    * @returns {Promise<Statement>}
    */
   async statement(account, since, until, options = {}) {
     if (isMapped(arguments)) since = until = null;
-    checkOptions(options, FRESH);
-    const { minHeight, maxAge } = options;
+    checkOptions(options, ['allowIncomplete', ...FRESH]);
+    const { allowIncomplete, minHeight, maxAge } = options;
     const period = { since: momentText('since', since), until: momentText('until', until) };
     if (isPrefix(account)) account = (await this.account(account, { minHeight, maxAge: Infinity })).address;
     const address = asRequest(() => readIdentity('tt', account, 'the account'));
@@ -470,7 +476,9 @@ export class Client {
       if (!statement.closed) await this.ask((url) => this.#checkAgeAt(this.#checked(this.endpoint(url), Infinity), { maxAge }, statement.until));
       return { height, statement };
     };
-    return (await this.#read({ minHeight, maxAge: Infinity }, read)).statement;
+    const { statement } = await this.#read({ minHeight, maxAge: Infinity }, read);
+    if (!allowIncomplete) checkComplete(statement);
+    return statement;
   }
 
   /**

@@ -3,7 +3,7 @@
 // A node's page has the newest transactions of the heights that it has searched. So the pages of
 // several nodes together are whole down to the highest position at which one of them was cut.
 
-import { invalid } from './error.js';
+import { invalid, TintypeError } from './error.js';
 
 /** @typedef {import('./endpoint.js').Target} Target */
 /** @typedef {{ from: number, to: number }} Heights both belong to them */
@@ -18,6 +18,9 @@ import { invalid } from './error.js';
 export const TRANSACTIONS = 20;
 /** A further node may be paused, and the caller has an answer without it. */
 export const FURTHER_NODE_MS = 3000;
+/** How long to wait for the index of a history, which lags behind the blocks under load. */
+export const INDEX_WAIT_MS = 5000;
+export const INDEX_POLL_MS = 200;
 
 /** @type {(text: string) => { height: number, index: number }} */
 function position(text) {
@@ -47,6 +50,34 @@ function missingFrom(pages, top) {
  */
 export function despitePruning(read) {
   return (...asked) => read(...asked).catch((error) => (error?.code === 'pruned' ? read(...asked) : Promise.reject(error)));
+}
+
+/** @type {(missing: Heights[]) => string} */
+export const gapsText = (missing) => missing.map(({ from, to }) => `${from} to ${to}`).join(', ');
+
+/** @type {(message: string, remedy: string, missing: Heights[]) => TintypeError} */
+export const incomplete = (message, remedy, missing) => new TintypeError('incomplete', message, `${remedy}; allowIncomplete accepts a part`, { missing });
+
+/**
+ * Reads a page, and fails if blocks are missing between its start and its end. It waits a while for an index that has not reached `head`.
+ * @type {(read: () => Promise<HistoryPage>, wanted: { limit?: number, head: number }) => Promise<HistoryPage>}
+ */
+export async function withoutGaps(read, { limit, head }) {
+  const deadline = Date.now() + INDEX_WAIT_MS;
+  let page = await read();
+  while (page.to_height < head && Date.now() < deadline) {
+    await new Promise((resolve) => setTimeout(resolve, INDEX_POLL_MS));
+    page = await read();
+  }
+  const { transactions, missing } = page;
+  const highest = missing.at(-1);
+  if (!highest) return page;
+  // A full page has all that was asked for, so it is the next page that fails.
+  const last = transactions[Number(limit ?? TRANSACTIONS) - 1];
+  const next = page.next ?? (last ? `${last.height}-${last.index}` : null);
+  if (next && position(next).height > highest.to) return { ...page, next };
+  const message = `the history is incomplete: no node that was asked has searched the blocks ${gapsText(missing)}`;
+  throw incomplete(message, 'add a node that has these blocks, or use `tintype mirror` with a backup', missing);
 }
 
 /**

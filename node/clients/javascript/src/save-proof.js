@@ -1,5 +1,6 @@
 // Collects an answer from one node with all that `verifyAnswer` needs to verify it later, and keeps only what is proven.
 
+import { requestDetailedBlock } from './block.js';
 import { decode } from './codec.js';
 import { invalid, TintypeError } from './error.js';
 import { toHex } from './hex.js';
@@ -106,7 +107,7 @@ function referenceReader(account, reference) {
 
 /** @type {(name: string) => Read} */
 const blockReader = (name) => async ({ node }) => {
-  const block = await request(node, `/v1/blocks/${name}?details=true`);
+  const block = await requestDetailedBlock(node, name);
   const isAsked = name === 'latest' || name === `${block.height}` || (name.length >= 8 && block.hash.startsWith(name));
   if (!isAsked || !block.transactions) throw invalid('it is another block');
   return block;

@@ -6,7 +6,7 @@
 
 import { readEntry } from './entries.js';
 import { invalid, TintypeError } from './error.js';
-import { FURTHER_NODE_MS } from './history.js';
+import { FURTHER_NODE_MS, gapsText, incomplete, INDEX_POLL_MS, INDEX_WAIT_MS } from './history.js';
 import { request } from './http.js';
 import { readIdentity } from './identity.js';
 import { asRequest, malformed, typeOf, unicode, whole } from './input.js';
@@ -51,9 +51,6 @@ import { changeOf, isAmount, readMovements } from './movements.js';
 
 /** The lines of a statement are all in memory. */
 const LINES_MAX = 1_000_000;
-/** How long to wait for the index of a history, which lags behind the blocks under load. */
-const INDEX_WAIT_MS = 5000;
-const INDEX_POLL_MS = 200;
 const TIME = /^(\d{4})-(\d\d)(?:-(\d\d)(?:[T ](\d\d):(\d\d)(?::(\d\d)(?:\.(\d*))?)?)?)? *(?:([+-])(\d\d):(\d\d))?[Z ]*(?:UTC)?$/;
 
 /** An end of a period, as nodes read it. @type {(what: string, given: any) => string | undefined} */
@@ -98,6 +95,16 @@ export async function readStatement(first, others, wanted, minHeight) {
     if (found && found.until >= least && (found.complete || isBetter(found, best))) best = found;
   }
   return best;
+}
+
+/** @type {(statement: Statement) => void} */
+export function checkComplete({ complete, missing }) {
+  if (complete) return;
+  const [why, remedy] =
+    missing.length > 0
+      ? [`all movements of the blocks ${gapsText(missing)}`, 'add a node that has executed these blocks, begin after them, or use `tintype mirror`']
+      : ['a block after the period; that time has not come, or the nodes are behind', 'leave out `until`, or ask again later'];
+  throw incomplete(`the statement is incomplete: no node that was asked has ${why}`, remedy, missing);
 }
 
 /** `signal` ends the first request. @type {(from: CheckedNode, wanted: Wanted, signal?: AbortSignal) => Promise<Statement>} */

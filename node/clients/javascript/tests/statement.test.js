@@ -91,7 +91,7 @@ test('a time covers all of its last unit', () => {
 });
 
 test('a time is reached only by a certified block after it', async (t) => {
-  const future = await client.statement(dave, null, '2999-01');
+  const future = await client.statement(dave, null, '2999-01', { allowIncomplete: true });
   assert.deepEqual([future.closed, future.complete, future.proven.closing], [false, false, false]);
   const [time, [first]] = [new Date(future.lines[1].time), testnet.urls];
   let forged = 0;
@@ -99,7 +99,7 @@ test('a time is reached only by a certified block after it', async (t) => {
     if (url.startsWith(first) && url.includes('before=0-0')) answer.until = written.height - 1;
     if (url.endsWith(`/light/${written.height}`)) answer.header.time += forged;
   });
-  assert.equal((await alone().statement(dave, null, time)).complete, false);
+  await assert.rejects(alone().statement(dave, null, time), { code: 'incomplete' });
   const whole = await new Client([first, first.replace('127.0.0.1', 'localhost')], { trust: testnet.genesis }).statement(dave, null, time);
   assert.deepEqual([whole.until, whole.closed, whole.complete, whole.proven], [written.height, true, true, PROVEN]);
   forged = 1;
@@ -135,7 +135,8 @@ test('a statement says what a node lacks, unless another one has it', async (t) 
     if (!asked.startsWith(url) || !/movements/.test(asked)) return;
     Object.assign(answer, { movements: answer.movements.filter(({ height }) => height !== gap.from), missing: [gap] });
   });
-  const part = await alone().statement(dave, 1, deleted.height);
+  await assert.rejects(alone().statement(dave, 1, deleted.height), { code: 'incomplete', details: { missing: [gap] } });
+  const part = await alone().statement(dave, 1, deleted.height, { allowIncomplete: true });
   assert.deepEqual([part.complete, part.missing, part.unexplained, part.closing], [false, [gap], whole.lines[1].amount, whole.closing]);
   assert.deepEqual([part.lines.map(({ balance }) => balance), part.proven], [[null, null], { ...PROVEN, sum: false }]);
   const both = new Client([url, url.replace('127.0.0.1', 'localhost')], { trust: testnet.genesis });

@@ -1,4 +1,9 @@
 /**
+ * Requests a block with its transactions, in pages if they are too large for one answer. The answer is not verified.
+ * @type {(node: import('./endpoint.js').Target, name: string) => Promise<any>}
+ */
+export declare function requestDetailedBlock(node: import("./endpoint.js").Target, name: string): Promise<any>;
+/**
  * `name` and `details` say what was requested. Without a `header`, nothing is verified.
  * @type {(answer: any, header: import('./light.js').Header | null, name: number | string, details?: boolean) =>
  *   Promise<import('./client.js').Block>}

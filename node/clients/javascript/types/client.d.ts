@@ -254,10 +254,12 @@ export declare class Client {
     transaction(/** @type {string} */ id: string, /** @type {Fresh} */ options?: Fresh): Promise<TransactionStatus>;
     /**
      * The transactions of an account, a space or a record, newest first. `before` is `next` of the page before. Each one is verified with its
-     * path, unless `verify` is false. That none is missing is the word of the node. `past` adds the chains that this one continues.
-     * What one node lacks comes from the others. With only `space`, `failed` adds the failed calls of its program.
+     * path, unless `verify` is false. That none is missing is the word of the node. `past` includes the chains that this one continues,
+     * and is true by default. What one node lacks comes from the others. A page that reaches blocks which no node has searched is the error
+     * `incomplete`, unless `allowIncomplete` is set. With only `space`, `failed` adds the failed calls of its program.
      * @param {{ account: string } | { space: string, key?: string | Uint8Array }} of
-     * @param {Fresh & { before?: string | null, limit?: number, verify?: boolean, past?: boolean, failed?: boolean }} [page]
+     * @param {Fresh & { before?: string | null, limit?: number, verify?: boolean, past?: boolean, failed?: boolean,
+     *   allowIncomplete?: boolean }} [page]
      * @returns {Promise<{ transactions: (TransactionDetail & { verified: boolean })[], next: string | null, from_height: number,
      *   to_height: number, complete: boolean, missing: import('./history.js').Heights[] }>}
      */
@@ -272,6 +274,7 @@ export declare class Client {
         verify?: boolean;
         past?: boolean;
         failed?: boolean;
+        allowIncomplete?: boolean;
     }): Promise<{
         transactions: (TransactionDetail & {
             verified: boolean;
@@ -284,15 +287,17 @@ export declare class Client {
     }>;
     /**
      * The balance of an account before and after a period, and each change. Both ends are included; by default they are the first and the
-     * latest block. If a node lacks a part, the others are asked. Lines that contradict the balances are the error `verification_failed`, and
-     * more than a million are `too_large`.
+     * latest block. If a node lacks a part, the others are asked. If none has all of it, the error is `incomplete`, unless
+     * `allowIncomplete` is set. Lines that contradict the balances are `verification_failed`, and more than a million are `too_large`.
      * @param {string} account
      * @param {import('./statement.js').Moment | null} [since]
      * @param {import('./statement.js').Moment | null} [until]
-     * @param {Fresh} [options]
+     * @param {Fresh & { allowIncomplete?: boolean }} [options]
      * @returns {Promise<Statement>}
      */
-    statement(account: string, since?: import('./statement.js').Moment | null, until?: import('./statement.js').Moment | null, options?: Fresh): Promise<Statement>;
+    statement(account: string, since?: import('./statement.js').Moment | null, until?: import('./statement.js').Moment | null, options?: Fresh & {
+        allowIncomplete?: boolean;
+    }): Promise<Statement>;
     /**
      * The text of a file that `verifyAnswer` and `tintype verify answer` verify without any node. For an entry that
      * does not exist, it proves the absence.

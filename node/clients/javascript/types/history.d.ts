@@ -1,3 +1,4 @@
+import { TintypeError } from './error.js';
 export type Target = import('./endpoint.js').Target;
 export type Heights = {
     from: number;
@@ -25,12 +26,27 @@ export type HistoryPage = {
 export declare const TRANSACTIONS = 20;
 /** A further node may be paused, and the caller has an answer without it. */
 export declare const FURTHER_NODE_MS = 3000;
+/** How long to wait for the index of a history, which lags behind the blocks under load. */
+export declare const INDEX_WAIT_MS = 5000;
+export declare const INDEX_POLL_MS = 200;
 /**
  * A node can prune a block after it has listed it. Its next page then leaves that block out.
  * @param {Parameters<typeof joinPages>[3]} read
  * @returns {Parameters<typeof joinPages>[3]}
  */
 export declare function despitePruning(read: Parameters<typeof joinPages>[3]): Parameters<typeof joinPages>[3];
+/** @type {(missing: Heights[]) => string} */
+export declare const gapsText: (missing: Heights[]) => string;
+/** @type {(message: string, remedy: string, missing: Heights[]) => TintypeError} */
+export declare const incomplete: (message: string, remedy: string, missing: Heights[]) => TintypeError;
+/**
+ * Reads a page, and fails if blocks are missing between its start and its end. It waits a while for an index that has not reached `head`.
+ * @type {(read: () => Promise<HistoryPage>, wanted: { limit?: number, head: number }) => Promise<HistoryPage>}
+ */
+export declare function withoutGaps(read: () => Promise<HistoryPage>, { limit, head }: {
+    limit?: number;
+    head: number;
+}): Promise<HistoryPage>;
 /**
  * Asks `others` for the blocks that the page `first` lacks, below the position `before`, or else up
  * to the height `head`.

@@ -105,7 +105,7 @@ class Statements(unittest.TestCase):
             self.assertEqual(end_ms(f"2026-02{rest}"), 1_772_323_200_000, rest)
 
     def test_a_time_is_reached_only_by_a_certified_block_after_it(self):
-        future = self.client.statement(self.erin, None, "2999-01")
+        future = self.client.statement(self.erin, None, "2999-01", allow_incomplete=True)
         self.assertEqual((future.closed, future.complete, future.proven.closing), (False, False, False))
         time = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=future.lines[1].time)
 
@@ -118,8 +118,10 @@ class Statements(unittest.TestCase):
             if path == f"/v1/light/{self.written}":
                 document["header"]["time"] += 1
 
-        self.assertFalse(self.behind_proxy(end_early).statement(self.erin, None, time).complete)
-        self.assertRaises(NotVerifiedError, self.behind_proxy(forge).statement, self.erin, None, time)
+        with self.assertRaisesRegex(NotVerifiedError, "after the period.*incomplete"):
+            self.behind_proxy(end_early).statement(self.erin, None, time)
+        with self.assertRaisesRegex(NotVerifiedError, "verification_failed"):
+            self.behind_proxy(forge).statement(self.erin, None, time)
         whole = self.behind_proxy(end_early, *self.net.urls).statement(self.erin, None, time)
         self.assertEqual((whole.until, whole.closed, whole.complete, whole.proven), (self.written, True, True, PROVEN))
 
@@ -157,7 +159,9 @@ class Statements(unittest.TestCase):
                 document["missing"] = [{"from": self.written, "to": self.written}]
 
         period = (self.dave, 1, self.deleted.height)
-        whole, part = self.client.statement(*period), self.behind_proxy(lack).statement(*period)
+        with self.assertRaisesRegex(NotVerifiedError, f"blocks {self.written} to {self.written} .incomplete"):
+            self.behind_proxy(lack).statement(*period)
+        whole, part = self.client.statement(*period), self.behind_proxy(lack).statement(*period, allow_incomplete=True)
         self.assertEqual((part.complete, part.missing), (False, ((self.written, self.written),)))
         self.assertEqual((part.unexplained, part.closing), (whole.lines[1].amount, whole.closing))
         self.assertEqual([line.balance for line in part.lines], [None, None])

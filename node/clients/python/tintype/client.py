@@ -29,6 +29,7 @@ from .answers import (
     TransactionDetail,
     TransactionStatus,
 )
+from .block_details import get_detailed_block
 from .blocks import LightBlock
 from .choice import NodeChoice, newer_nodes
 from .codec import U64, Address
@@ -36,7 +37,7 @@ from .errors import Error, InputError, NotVerifiedError, RefusedError, error_fro
 from .events import follow_blocks, mark_after
 from .floor import HeightFloor
 from .genesis import Genesis
-from .history import History, join_pages, read_despite_pruning
+from .history import History, JoinedPage, join_pages, read_despite_pruning, wait_for_index
 from .inclusion import get_with_proof
 from .inputs import checked, checked_hash, checked_height, checked_key
 from .key_range import KeyRange, RecordRange
@@ -50,7 +51,7 @@ from .receipts import Program, QueryResult, Receipt, query_result, reading
 from .references import AppliedReference, Unit, is_absence, read_reference, read_unit
 from .save_proof import ProofSource, reader_of
 from .saved_proof import verify_answer
-from .statement import Moment, Statement, StatementReader
+from .statement import Moment, Statement, StatementReader, check_complete
 from .transactions import Parameters
 
 T = TypeVar("T")
@@ -264,12 +265,12 @@ class Client:
         transactions."""
         name = checked_hash(name, "the block") if isinstance(name, str) else checked(U64, name, "the height")
         self._require_trust()
-        path = api_path("blocks", name, details="true" if details else None)
 
         def read(node: Node, floor: int) -> Block:
             if isinstance(name, str) and len(name) >= HASH_DIGITS_MIN:
                 check_reached(node, floor)
-            block = self.checker.block(node.get(path), name)
+            answer = get_detailed_block(node, name) if details else node.get(api_path("blocks", name))
+            block = self.checker.block(answer, name)
             if name == "latest":
                 if block.height < floor:
                     raise BehindError.at(node, block.height, floor)
@@ -322,16 +323,17 @@ class Client:
         account: str | None = None,
         space: str | None = None,
         key: bytes | None = None,
-        past: bool = False,
+        past: bool = True,
         failed: bool = False,
         min_height: int | None = None,
+        allow_incomplete: bool = False,
     ) -> History:
         """The transactions of an account, or those that changed a space or one of its records, newest first.
 
-        What one node lacks comes from the others, and `complete` says whether any blocks are `missing`. Each
-        transaction is verified with its path. Only those before a `Checkpoint` cannot be, and have
-        `verified=False`. That no transaction is missing is the word of a node. `past` adds the
-        chains that this one continues. With only `space`, `failed` adds the failed calls of its program.
+        What one node lacks comes from the others. If the iteration reaches blocks that no node has searched, it raises
+        `incomplete`, unless `allow_incomplete` is set. Each transaction is verified with its path. Only those before a
+        `Checkpoint` cannot be, and have `verified=False`. That no transaction is missing is the word of a node. `past`
+        includes the chains that this one continues. With only `space`, `failed` adds the failed calls of its program.
         """
         if isinstance(account, str) and ADDRESS_START.fullmatch(account):
             entry = api_path("accounts", account)
@@ -373,21 +375,32 @@ class Client:
             def read(node: Node, floor: int) -> HistoryPage:
                 # The index of a history can lag behind the node's blocks.
                 head = self._current_head(node).height if before is None else 0
-                first = read_despite_pruning(partial(read_from, floor=floor), node, before)
-                return join_pages(first, before, head, [one for one in self.nodes if one is not node], read_from)
+
+                def join() -> JoinedPage:
+                    first = read_despite_pruning(partial(read_from, floor=floor), node, before)
+                    return join_pages(first, before, head, [one for one in self.nodes if one is not node], read_from)
+
+                return join() if allow_incomplete else wait_for_index(join, head)
 
             return self._ask_current(read, min_height)
 
-        return History(read_page)
+        return History(read_page, allow_incomplete)
 
     def statement(
-        self, account: str, since: Moment = None, until: Moment = None, *, min_height: int | None = None
+        self,
+        account: str,
+        since: Moment = None,
+        until: Moment = None,
+        *,
+        min_height: int | None = None,
+        allow_incomplete: bool = False,
     ) -> Statement:
         """The balance of an account before and after a period, and each change. Both ends are included.
 
         An end is a height, a `date` in UTC, a `datetime` (local time if it has no zone), or a text such as
-        `2026-03` or `2026-03-31T18:00+02:00`. If a node lacks a part, the others are asked. Lines that
-        contradict the balances raise `NotVerifiedError`, and more than a million raise `too_large`.
+        `2026-03` or `2026-03-31T18:00+02:00`. If a node lacks a part, the others are asked. If none has
+        all of it, this raises `incomplete`, unless `allow_incomplete` is set. Lines that contradict the balances
+        raise `verification_failed`, and more than a million raise `too_large`.
         """
         reader = StatementReader(self.checker, self._age, checked(Address, account, "the account"), since, until)
         self._require_trust()
@@ -396,7 +409,10 @@ class Client:
             check_reached(node, floor)
             return reader.read(node, [one for one in self.nodes if one is not node], floor)
 
-        return self._ask_current(read, min_height)
+        statement = self._ask_current(read, min_height)
+        if not allow_incomplete:
+            check_complete(statement)
+        return statement
 
     def save_proof(
         self,

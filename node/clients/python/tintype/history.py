@@ -6,12 +6,14 @@ nodes together are whole down to the highest position at which one of them was c
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 
 from .answers import HistoryPage, TransactionDetail
 from .errors import Error, NotVerifiedError
+from .floor import CATCH_UP_SECONDS
 from .node import Node, api_path
 
 Heights = tuple[int, int]
@@ -20,6 +22,7 @@ Position = tuple[int, int]
 # A further node may be paused, and the caller has an answer without it. One that shows life within
 # this time may then take as long as the first.
 FURTHER_NODE_SECONDS = 3.0
+INDEX_POLL_SECONDS = 0.2
 
 
 class History(Iterator[TransactionDetail]):
@@ -27,11 +30,13 @@ class History(Iterator[TransactionDetail]):
 
     `missing` has the first and last height of each run of blocks that no node has searched. It grows
     if nodes fail or prune between two pages. From `from_height` to `to_height`, all were searched.
+    The iteration raises `incomplete` when it reaches such blocks, unless `allow_incomplete` is set.
     """
 
-    def __init__(self, read_page: Callable[[str | None], HistoryPage]) -> None:
+    def __init__(self, read_page: Callable[[str | None], HistoryPage], allow_incomplete: bool = False) -> None:
         """`read_page` gets `next` of the page before."""
         self._read_page = read_page
+        self._allow_incomplete = allow_incomplete
         self._page = read_page(None)
         self._transactions = iter(self._page.transactions)
         self.from_height = self._page.from_height
@@ -46,8 +51,10 @@ class History(Iterator[TransactionDetail]):
     def __next__(self) -> TransactionDetail:
         while True:
             for transaction in self._transactions:
+                self._check_searched(transaction.height)
                 return transaction
             if self._page.next is None:
+                self._check_searched(0)
                 raise StopIteration
             self._page = self._read_page(self._page.next)
             self._transactions = iter(self._page.transactions)
@@ -55,6 +62,28 @@ class History(Iterator[TransactionDetail]):
             if lacking := _missing_of(self._page):
                 self.from_height = max(self.from_height, lacking[-1][1] + 1)
                 self.missing = merged([*self.missing, *lacking])
+
+    def _check_searched(self, height: int) -> None:
+        """Raises `incomplete` if blocks are missing above `height`."""
+        if not self._allow_incomplete and self.missing and self.missing[-1][1] > height:
+            message = f"the history is incomplete: no node that was asked has searched the blocks {gaps_text(self.missing)}"
+            raise incomplete(message, "add a node that has these blocks, or use `tintype mirror` with a backup", self.missing)
+
+
+def gaps_text(missing: Sequence[Heights]) -> str:
+    return ", ".join(f"{first} to {last}" for first, last in missing)
+
+
+def incomplete(message: str, remedy: str, missing: Sequence[Heights]) -> NotVerifiedError:
+    return NotVerifiedError("incomplete", message, f"{remedy}; `allow_incomplete` accepts a part", {"missing": missing})
+
+
+def wait_for_index(read: Callable[[], JoinedPage], head: int) -> JoinedPage:
+    """Repeats `read` for a while until its page reaches `head`. Under load, the index of a history lags behind."""
+    deadline = time.monotonic() + CATCH_UP_SECONDS
+    while (page := read()).to_height < head and time.monotonic() < deadline:
+        time.sleep(INDEX_POLL_SECONDS)
+    return page
 
 
 @dataclass(frozen=True)

@@ -4,6 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 
+from .block_details import get_detailed_block
 from .blocks import LightBlock
 from .codec import U64, Address, decode
 from .errors import Error, InputError, RefusedError, error_from
@@ -80,7 +81,7 @@ class ProofSource:
             return document
 
     def block(self, name: int | str) -> Fields:
-        block = self.node.get(api_path("blocks", name, details="true"))
+        block = get_detailed_block(self.node, name)
         has_hash = isinstance(name, str) and len(name) >= HASH_DIGITS_MIN and block["hash"].startswith(name)
         if "transactions" not in block or not (has_hash or str(name) in ("latest", str(block["height"]))):
             raise ValueError("it is another block than requested")

@@ -17,7 +17,7 @@ from .age import AgeLimit
 from .errors import Error, NotVerifiedError, RefusedError, error_from
 from .floor import CATCH_UP_SECONDS
 from .genesis import Genesis, GenesisBalances
-from .history import FURTHER_NODE_SECONDS, Heights, merged, position
+from .history import FURTHER_NODE_SECONDS, INDEX_POLL_SECONDS, Heights, gaps_text, incomplete, merged, position
 from .light import Checkpoint
 from .marks import read_light_block
 from .moments import checked_moment, end_ms
@@ -29,7 +29,6 @@ Moment = int | str | date | None
 
 # The lines of a statement are all in memory.
 LINES_MAX = 1_000_000
-INDEX_POLL_SECONDS = 0.2
 
 
 @dataclass(frozen=True)
@@ -223,6 +222,17 @@ class StatementReader:
             if not (since, 0) <= position(page.next) < below:
                 raise _invalid("its pages are out of order")
             below, page = position(page.next), self._page(node, since, top, page.next)
+
+
+def check_complete(statement: Statement) -> None:
+    if statement.complete:
+        return
+    why = "a block after the period; that time has not come, or the nodes are behind"
+    remedy = "leave out `until`, or ask again later"
+    if statement.missing:
+        why = f"all movements of the blocks {gaps_text(statement.missing)}"
+        remedy = "add a node that has executed these blocks, begin after them, or use `tintype mirror`"
+    raise incomplete(f"the statement is incomplete: no node that was asked has {why}", remedy, statement.missing)
 
 
 def _add_up(address: str, period: Heights, listed: _Listed, first: _Anchor | None, last: _Anchor) -> Statement:
