@@ -41,6 +41,8 @@ const PBES2 = /^06092a864886f70d01050d30..30..06092a864886f70d01050c30..04(?:08(
 export async function openKeyFile(content, passphrase) {
   if (passphrase == null) return readKeyFile(content);
   const text = ArrayBuffer.isView(content) ? textOf(new Uint8Array(content.buffer, content.byteOffset, content.byteLength)) : content;
+  const exported = typeof text === 'string' && text.length <= KEY_FILE_BYTES_MAX && text.trim().startsWith('{') && parseDocument(text.trim()).encrypted_key;
+  if (typeof exported === 'string') return openKeyFile(exported, passphrase);
   const [, body] = (typeof text === 'string' && /-----BEGIN ENCRYPTED PRIVATE KEY-----([^-]*)/.exec(text)) || [];
   if (body === undefined) return readKeyFile(content);
   const [scheme, secret] = derValues(derValues(fromPemBody(body))[0]?.[1] ?? '');
@@ -82,16 +84,20 @@ function fromHex(text) {
   return plainHex(text);
 }
 
-/** Reads the document of `tintype keys export --json`. @type {(text: string) => KeyFile} */
-function fromDocument(text) {
-  let document;
+/** @type {(text: string) => any} */
+function parseDocument(text) {
   try {
-    document = JSON.parse(text);
+    return JSON.parse(text);
   } catch {
     // The error of the parser quotes its input.
     throw damaged();
   }
-  const { seed, address, account, public_key } = document;
+}
+
+/** Reads the document of `tintype keys export --json`. @type {(text: string) => KeyFile} */
+function fromDocument(text) {
+  const { seed, address, account, public_key, encrypted_key } = parseDocument(text);
+  if (typeof encrypted_key === 'string') throw encrypted();
   if (seed == null) throw public_key == null ? unknown() : onlyPublic();
   if (typeof seed !== 'string') throw unknown();
   return { seed: fromHex(seed), address, account, public_key };

@@ -83,5 +83,7 @@ test('the key files of the command line are read', async () => {
   assert.equal((await Key.import(await readFile(join(testnet.dir, 'keys/spare')), { passphrase: 'open sesame' })).seed, key.seed);
   const exported = join(testnet.dir, 'exported');
   await testnet.run('keys', 'export', 'spare', exported, '--passphrase-file', passphrase);
-  assert.equal((await Key.import(await readFile(exported), { passphrase: 'open sesame' })).address, bob.address);
+  const document = JSON.stringify(await testnet.run('keys', 'export', 'spare', '--passphrase-file', passphrase));
+  for (const text of [await readFile(exported), document]) assert.equal((await Key.import(text, { passphrase: 'open sesame' })).address, bob.address);
+  await assert.rejects(Key.import(document), /is encrypted/);
 });

@@ -191,4 +191,8 @@ class PrivateChain(unittest.TestCase):
         self.assertEqual((key.address, opened.address, opened.seed), (bob.address, bob.address, key.seed))
         exported = self.net.folder / "exported"
         self.net.run("keys", "export", "spare", exported, "--passphrase-file", passphrase)
-        self.assertEqual(SecretKey(exported.read_text(), passphrase="open sesame").address, bob.address)
+        document = json.dumps(self.net.run("keys", "export", "spare", "--passphrase-file", passphrase))
+        for text in (exported.read_text(), document):
+            self.assertEqual(SecretKey(text, passphrase="open sesame").address, bob.address)
+        with self.assertRaisesRegex(tintype.InputError, "is encrypted"):
+            SecretKey(document)

@@ -54,7 +54,7 @@ def read_key_file(content: str | bytes, name: str, passphrase: str | bytes | Non
         return key
     text = (_text_of(content) if isinstance(content, bytes) else content).lstrip("\ufeff").strip()
     if text.startswith("{"):
-        return _from_export(text, name)
+        return _from_export(text, name, passphrase)
     if "-----BEGIN " in text:
         return _from_pem(text, name, passphrase)
     return KeyFile(_from_hex(text, name))
@@ -88,13 +88,15 @@ def _from_hex(text: str, name: str) -> bytes:
     raise _refused(name, "is not a key" if text else "is empty")
 
 
-def _from_export(text: str, name: str) -> KeyFile:
+def _from_export(text: str, name: str, passphrase: str | bytes | None) -> KeyFile:
     """Reads the document of `tintype keys export --json`."""
     document = None
     with suppress(ValueError, RecursionError):
         document = json.loads(text)
     if document is None:
         raise _refused(name, "is damaged: it is not valid JSON")
+    if isinstance(encrypted := document.get("encrypted_key"), str):
+        return _from_pem(encrypted, name, passphrase)
     seed, public_key = document.get("seed"), document.get("public_key")
     if seed is None:
         raise _refused(name, "is JSON without a `seed`") if public_key is None else _only_public(name)
