@@ -33,17 +33,19 @@ class PlainHttp(unittest.TestCase):
         with ExitStack() as stack:
             cls.paris_host, cls.desk_host = stack.enter_context(network(["paris", "desk"]))
             cls.paris, cls.desk = (host.program(binary()) for host in (cls.paris_host, cls.desk_host))
+            cls.processes = {}
             cls.url = cls.start(cls.paris_host.address, 26001, "node")
             cls.addClassCleanup(stack.pop_all().close)
 
     @classmethod
     def start(cls, address, port, folder):
         paris = cls.paris
-        paris(f"init --dir {folder} --http {address}:{port} --listen 127.0.0.1:{port - 1} --require-token")
+        # Without discovery, commands sign no requests with the node's key.
+        paris(f"init --dir {folder} --http {address}:{port} --listen 127.0.0.1:{port - 1} --no-discovery")
         paris(f"genesis {folder}/ --private --out {folder}.json")
         paris.write(f"{folder}/genesis.json", paris.read(f"{folder}.json"))
         hurry(paris, folder)
-        paris.spawn(f"node --dir {folder}", f"{folder}.log")
+        cls.processes[folder] = paris.spawn(f"node --dir {folder}", f"{folder}.log")
         eventually("it has a block", lambda: paris(f"query block 1 --dir {folder}"))
         return f"http://{cls.paris_host.address}:{port}"
 
@@ -101,6 +103,28 @@ class PlainHttp(unittest.TestCase):
         text_of(desk, advice.replace("FILE", "new.token"))
         desk("status --dir office")
 
+    def test_a_remote_keeps_its_token_when_its_node_starts_to_serve_tls(self):
+        paris, host = self.paris, self.paris_host
+        url = self.start(host.address, 26005, "later")
+        (self.desk.folder / "later.token").write_text(paris("token add desk --scope read --dir later")["token"])
+        self.desk(f"remote add paris {url} --token-file later.token --allow-http --dir moved")
+        secure = url.replace("http:", "https:")
+        self.desk(f"remote add paris {secure} --dir moved", 5)
+        host.stop(self.processes["later"])
+        names = f"-subj /CN=paris -addext subjectAltName=IP:{host.address}"
+        key = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout later/tls.key"
+        host.run(f"openssl req -x509 {key} {names} -out later/tls.pem".split())
+        paris.configure("later", "[http]", '[http]\ntls_certificate = "tls.pem"\ntls_key = "tls.key"')
+        paris.spawn("node --dir later", "later.log")
+        eventually("its folder needs no CA", lambda: paris("query block 1 --dir later"))
+
+        self.assertIn(secure, self.desk(f"query block 1 --node {url} --unverified", 3)["error"]["help"])
+        advice = re.search("`tintype (remote add .*?)`", self.desk("status --dir moved", 5)["error"]["help"])[1]
+        desk = with_variables(self.desk, TINTYPE_CA_FILE=str(paris.folder / "later/tls.pem"))
+        text_of(desk, advice)
+        self.assertTrue(desk("query validators --dir moved")["verified"])
+        self.assertEqual(list(desk.read("moved/credentials.json")), [secure])
+
     def test_the_folder_of_a_node_needs_no_token_at_any_of_its_addresses(self):
         everywhere = self.start("0.0.0.0", 26003, "all")
         urls = {"node": [self.url], "all": [everywhere, "127.0.0.1:26003", "localhost:26003"]}
@@ -109,6 +133,7 @@ class PlainHttp(unittest.TestCase):
         for folder, own in urls.items():
             for url in own:
                 self.assertTrue(paris(f"query validators --node {url} --dir {folder}")["verified"])
-        self.assertEqual(self.paris(f"query validators --node {everywhere} --dir node", 3)["error"]["code"], "unauthorized")
+        other = self.paris(f"query validators --node {everywhere} --dir node", 3)
+        self.assertEqual(other["error"]["code"], "unauthorized")
         # The same port on another host is another node.
         self.paris(f"query validators --node {self.desk_host.address}:26003 --dir all", 5)

@@ -84,7 +84,11 @@ fn client_of(
             .help("give a name and then a URL, as in `tintype remote add rome http://192.0.2.7:26001`"));
     }
     let all = credentials::load(&context.dir)?;
-    let client = Client::new(name, url);
+    let mut client = Client::new(name, url);
+    if let Some(stored) = plain_predecessor(&context.dir, &client)?.and_then(|url| all.get(&url)) {
+        stored.clone().set_for_process(client.url());
+        client = Client::new(name, url);
+    }
     let token = match (token_file, &client.credentials().token) {
         (Some(file), _) => Some(read_token(context, file)?),
         (None, Some(stored)) => Some(stored.clone()),
@@ -99,6 +103,19 @@ fn client_of(
     Ok(client)
 }
 
+/// The remote's `http://` URL, if `new` only turns it into `https://`. Its secrets then move along.
+fn plain_predecessor(dir: &Path, new: &Client) -> Result<Option<String>> {
+    let old = remotes(dir)?.into_iter().find(|old| old.name == new.name());
+    Ok(old
+        .map(|old| old.url)
+        .filter(|old| adds_tls(old, new.url())))
+}
+
+fn adds_tls(old: &str, new: &str) -> bool {
+    old.strip_prefix("http://")
+        .is_some_and(|rest| new.strip_prefix("https://") == Some(rest))
+}
+
 fn add(context: &Context, client: &Client, chain_id: Option<ChainId>) -> Result {
     let (folder, name) = (Testnet::at(&context.dir), client.name());
     let mut remote = Remote {
@@ -111,6 +128,8 @@ fn add(context: &Context, client: &Client, chain_id: Option<ChainId>) -> Result 
     let has_genesis = folder.genesis_file().exists();
     let replaces_chain = replaces_chain(&context.dir, &remote)?;
     let needs_genesis = chain_id.is_some() && (!has_genesis || replaces_chain);
+    let predecessor = plain_predecessor(&context.dir, client)?;
+    let needs_answer = needs_genesis || predecessor.is_some();
     let mut node_key = None;
     match ask(&context.dir, client) {
         Ok(answer) => {
@@ -120,7 +139,7 @@ fn add(context: &Context, client: &Client, chain_id: Option<ChainId>) -> Result 
             (remote.chain_id, remote.public_key) = (Some(status.chain_id), Some(status.public_key));
         }
         // Hosts are set up one after the other.
-        Err(failure) if failure.code == "unreachable" && !needs_genesis => {
+        Err(failure) if failure.code == "unreachable" && !needs_answer => {
             let note = format!("warning: {failure}; its chain is checked when it answers");
             context.out.note(&crate::output::table::visible(&note));
         }
@@ -144,6 +163,9 @@ fn add(context: &Context, client: &Client, chain_id: Option<ChainId>) -> Result 
         &[credentials::file(&context.dir), folder.genesis_file()],
         || {
             credentials::store(&context.dir, &remote.url, client.credentials())?;
+            if let Some(url) = &predecessor {
+                credentials::store(&context.dir, url, &client::Credentials::default())?;
+            }
             if let Some((_, genesis)) = &genesis {
                 write_atomic(&folder.genesis_file(), genesis)?;
             }
@@ -246,12 +268,13 @@ fn with_remote(
     }
     refuse_local_name(dir, name, node_key)?;
     match all.iter_mut().find(|old| old.name == *name) {
-        Some(old) if old.url != new.url => {
+        Some(old) if old.url != new.url && !adds_tls(&old.url, &new.url) => {
             let message = format!("the remote {name} exists, with the URL {}", old.url);
             let help = format!("to change it, run `tintype remote remove {name}` first");
             return Err(Failure::failed("exists", message).help(help));
         }
         Some(old) => {
+            old.url.clone_from(&new.url);
             old.chain_id = new.chain_id.or(old.chain_id);
             old.public_key = new.public_key.or(old.public_key);
         }

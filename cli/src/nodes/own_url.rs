@@ -6,7 +6,7 @@
 use super::local_nodes;
 use client::Client;
 use std::{
-    net::{IpAddr, SocketAddr, UdpSocket},
+    net::{IpAddr, Ipv6Addr, SocketAddr, UdpSocket},
     path::Path,
 };
 
@@ -31,9 +31,14 @@ pub fn with_folder_token(dir: &Path, client: Client) -> Client {
 fn url_of_socket(typed: &str, listens: SocketAddr) -> Option<String> {
     let (scheme, authority) = typed.split_once("://")?;
     let own = listens.ip();
-    // The name has two addresses, and another process may listen on the other one.
-    if scheme == "http" && authority == format!("localhost:{}", listens.port()) {
-        return (own.is_loopback() || own.is_unspecified()).then(|| format!("http://{listens}"));
+    // These can mean the node, but another process may have the port in the other IP version.
+    let is_alias = match authority.strip_suffix(&format!(":{}", listens.port())) {
+        Some("localhost") => own.is_loopback() || own.is_unspecified(),
+        Some("127.0.0.1") => own == Ipv6Addr::UNSPECIFIED,
+        _ => false,
+    };
+    if is_alias && scheme == "http" {
+        return Some(format!("http://{listens}"));
     }
     let asked: SocketAddr = authority.parse().ok()?;
     let is_covered = || own.is_unspecified() && own.is_ipv4() == asked.is_ipv4() && is_here(asked);
@@ -66,6 +71,7 @@ mod tests {
             ("127.0.0.1:5", "http://localhost:5", "http://127.0.0.1:5"),
             ("0.0.0.0:5", "https://127.0.0.2:5", "https://127.0.0.2:5"),
             ("192.0.2.1:5", "http://192.0.2.1:5", "http://192.0.2.1:5"),
+            ("[::]:5", "http://127.0.0.1:5", "http://[::]:5"),
             ("192.0.2.1:5", "http://localhost:5", ""),
             ("127.0.0.1:5", "http://127.0.0.1:6", ""),
             ("127.0.0.1:5", "http://127.0.0.2:5", ""),

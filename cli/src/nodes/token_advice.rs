@@ -24,8 +24,16 @@ pub fn allow_http_option(node: &Client) -> &'static str {
     }
 }
 
-/// The help for a remote that refuses its stored token, which `TINTYPE_TOKEN` does not replace.
+/// The help for a remote that refuses its stored token, which `TINTYPE_TOKEN` does not replace, or
+/// that now serves TLS.
 pub fn with_token_help(failure: Failure, remote: &Client) -> Failure {
+    if failure.code == "tls_required" && !is_node_address(remote.name()) {
+        let url = remote.url().replacen("http://", "https://", 1);
+        let (name, url) = (quoted(remote.name()), quoted(&url));
+        return failure.help(format!(
+            "run `tintype remote add {name} {url}`, which keeps the token"
+        ));
+    }
     if failure.code != "unauthorized"
         || is_node_address(remote.name())
         || remote.credentials().token.is_none()

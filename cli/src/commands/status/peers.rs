@@ -36,7 +36,7 @@ pub fn show(context: &Context, given: &[String]) -> Result {
                 name_of(peer.public_key).unwrap_or_else(|| names.show_key(&peer.public_key)),
                 role_text(&peer.role) + &stands_for.unwrap_or_default(),
                 if peer.outbound { "out" } else { "in" }.to_owned(),
-                visible(&peer.address).into_owned(),
+                or_dash((!peer.address.is_empty()).then(|| visible(&peer.address))),
                 or_dash(peer.version.as_deref().map(visible)),
             ]
         }));
