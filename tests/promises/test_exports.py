@@ -103,7 +103,7 @@ class Histories(Exports):
         # A backfill executes nothing, so only the mirror knows that there were no other movements.
         self.refusal(line)
         [mirror] = re.findall(r"`tintype (mirror [^`]*)`", advice)
-        self.assert_has(self.program(f"{mirror} {self.at('filling')}"), complete=True)
+        self.assert_has(self.program(f"{mirror} --node {self.program.url('filling')}"), complete=True)
         with closing(sqlite3.connect(self.program.folder / "ledger.sqlite")) as sql:
             paid = sql.execute("SELECT count(*) FROM movements WHERE recipient = ?", (PAYEE,)).fetchone()
         self.assertEqual(paid, (len(self.ids),))
@@ -160,7 +160,8 @@ class Histories(Exports):
             self.assertEqual(self.column(line), whole["transactions"])
             block = tintype.Client(slow, trust=tintype.Genesis.load(genesis)).block(self.block, details=True)
             self.assertEqual([one.id for one in block.transactions_detail], whole["transactions"])
-            body = f"return (await client.block({self.block}, {{ details: true }})).transactions_detail.map((t) => t.id);"
+            body = f"""const block = await client.block({self.block}, {{ details: true }});
+                return block.transactions_detail.map((one) => one.id);"""
             self.assertEqual(javascript([slow], genesis, body), whole["transactions"])
             failure[0] = (502, b"")
             self.assertIn("only the ids", self.refusal(line))

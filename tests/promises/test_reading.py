@@ -74,9 +74,11 @@ class Newcomers(Scene):
         genesis = self.program.folder / "testnet/genesis.json"
         bob = self.program("keys show bob")["address"]
         for nodes, expected in ((urls, [[self.paid["id"]], True]), (urls[:2], [[], False])):
-            history = tintype.Client(*nodes, trust=tintype.Genesis.load(genesis)).history(account=bob, allow_incomplete=True)
+            client = tintype.Client(*nodes, trust=tintype.Genesis.load(genesis))
+            history = client.history(account=bob, allow_incomplete=True)
             self.assertEqual([[one.id for one in history], history.complete], expected)
-            body = f"""const {{ transactions, complete }} = await client.history({{ account: '{bob}' }}, {{ allowIncomplete: true }});
+            body = f"""const page = {{ allowIncomplete: true }};
+                const {{ transactions, complete }} = await client.history({{ account: '{bob}' }}, page);
                 return [transactions.map((one) => one.id), complete];"""
             self.assertEqual(javascript(nodes, genesis, body), expected)
 

@@ -8,8 +8,8 @@ own, which reads a request from each line: `python_user.py`, `javascript_user.mj
 import json
 import re
 import select
-import shutil
 import shlex
+import shutil
 import subprocess
 import sys
 import tempfile

@@ -39,7 +39,7 @@ pub(super) fn run(context: &Context, args: &QueryArgs, what: &StatementArgs) -> 
         )?;
         if let Err(error) = statement.check_complete() {
             if !args.allow_incomplete {
-                return Err(refusal(error.message, &statement));
+                return Err(refusal(context, error.message, &statement));
             }
             if context.out.csv().is_some() {
                 context.out.note(&format!("warning: {}", error.message));
@@ -63,11 +63,14 @@ pub(super) fn run(context: &Context, args: &QueryArgs, what: &StatementArgs) -> 
     })
 }
 
-fn refusal(message: String, statement: &Statement) -> Failure {
+fn refusal(context: &Context, message: String, statement: &Statement) -> Failure {
     let Some(last) = statement.missing.last() else {
         return incomplete(message, "leave out --until, or ask again later");
     };
-    let mut remedy = "ask a --node that has executed these blocks, or compute the movements with `tintype mirror ledger.sqlite --once`, from a node or a backup (--from) that has the blocks".to_owned();
+    let mut remedy = format!(
+        "ask a --node that has executed these blocks, or compute the movements with `tintype mirror ledger.sqlite --once{}`, from a node or a backup (--from) that has the blocks",
+        context.dir_option()
+    );
     if last.to < statement.until {
         remedy += &format!("; --since {} begins after them", last.to.next());
     }

@@ -16,8 +16,6 @@ const BYTES_MAX: usize = 512 << 20;
 /// What a transaction counts as, besides its hex digits.
 const TRANSACTION_BYTES: usize = 700;
 
-const REMEDY: &str = "ask a --node that has these blocks, wait until the node has backfilled and indexed them, or copy them into SQL with `tintype mirror ledger.sqlite --once --from BACKUP`";
-
 #[derive(Serialize)]
 struct Export {
     transactions: Vec<ExtendedDetail>,
@@ -65,11 +63,15 @@ fn get_pages(
 ) -> Result<JoinedHistory> {
     let allow_incomplete = query.args.allow_incomplete;
     let checker = query.checker.clone().allow_incomplete(allow_incomplete);
+    let remedy = format!(
+        "ask a --node that has these blocks, wait until the node has fetched (--backfill) and indexed them, or read a backup into SQL with `tintype mirror ledger.sqlite --once --from BACKUP{}`",
+        query.context.dir_option()
+    );
     let mut bytes = 0;
     let mut get = |before: Option<&str>, wanted: usize| {
         let found = get_page(query, &checker, subject, before, wanted.min(PAGE_MAX));
         let found = found.map_err(|error| match &*error.code {
-            "incomplete" => incomplete(error.message, REMEDY),
+            "incomplete" => incomplete(error.message, &remedy),
             _ => error.into(),
         })?;
         // An empty page counts, too, so that a faulty node cannot keep the command running.
