@@ -2,6 +2,7 @@
 
 use crate::{
     archives::trust::TrustArgs,
+    commands::verify::strictness::{StrictArgs, unchecked},
     failure::{Exit, Failure, Result},
     names::Names,
     nodes::{KnownNode, REMOTE_TIMEOUT, ask_all, context::Context, pinning::pinned_genesis},
@@ -36,6 +37,9 @@ pub struct MirrorArgs {
     /// Copy the existing blocks, then exit. With --from, no node is asked
     #[arg(long)]
     pub once: bool,
+    /// With --once: succeed although no source has some of the blocks
+    #[arg(long, requires = "once")]
+    pub allow_incomplete: bool,
     #[command(flatten)]
     pub source: SourceArgs,
     #[command(subcommand)]
@@ -63,6 +67,8 @@ pub enum MirrorCommand {
         database: String,
         #[command(flatten)]
         source: SourceArgs,
+        #[command(flatten)]
+        strict: StrictArgs,
     },
 }
 
@@ -72,9 +78,14 @@ pub fn run(context: &Context, args: &MirrorArgs) -> Result {
         || !args.source.from.is_empty()
         || args.source.trust.given()?.is_some();
     match (&args.command, &args.database) {
-        (Some(MirrorCommand::Verify { database, source }), None) if !has_options => {
-            check(context, database, source)
-        }
+        (
+            Some(MirrorCommand::Verify {
+                database,
+                source,
+                strict,
+            }),
+            None,
+        ) if !has_options => check(context, database, source, *strict),
         (None, Some(database)) if !database.is_empty() => follow(context, database, args),
         _ => Err(Failure::usage(
             "expected `mirror DATABASE [OPTIONS]` or `mirror verify DATABASE [OPTIONS]`",
@@ -219,10 +230,10 @@ fn follow(context: &Context, database: &str, args: &MirrorArgs) -> Result {
             .waiting_for(context.selection()?.without_found().nodes.len(), limit);
         mirror.follow(&mut nodes, args.once, &report)?;
     }
-    print_summary(context, &mut mirror)
+    print_summary(context, &mut mirror, args.allow_incomplete)
 }
 
-fn print_summary(context: &Context, mirror: &mut Mirror) -> Result {
+fn print_summary(context: &Context, mirror: &mut Mirror, allows_incomplete: bool) -> Result {
     let gaps = mirror.gaps()?;
     let last = mirror
         .last_block()
@@ -234,14 +245,20 @@ fn print_summary(context: &Context, mirror: &mut Mirror) -> Result {
     if let Some(rows) = unlinked {
         context.out.note(&format!("warning: {rows}"));
     }
-    context.out.result(&document, || {
-        fields(&[
-            ("height", grouped(last.height.0)),
-            ("state root", last.state_root.to_string()),
-            ("complete", list_or("no: it lacks", &gaps, "yes")),
-        ])
-    });
-    Ok(())
+    let text = fields(&[
+        ("height", grouped(last.height.0)),
+        ("state root", last.state_root.to_string()),
+        ("complete", list_or("no: it lacks", &gaps, "yes")),
+    ]);
+    if gaps.is_empty() || allows_incomplete {
+        context.out.result(&document, || text);
+        return Ok(());
+    }
+    context.out.text(&text);
+    let message = list_or("the mirror lacks", &gaps, "");
+    Err(Failure::new(Exit::Disagreement, "incomplete", message)
+        .help("run it again with a --node that has these blocks, after the node's backfill, or with a backup as --from; --allow-incomplete accepts the gaps")
+        .with_details(&document))
 }
 
 fn block_document(kind: &str, last: &Header) -> Value {
@@ -259,7 +276,7 @@ fn list_or(before: &str, gaps: &[HistoryGap], none: &str) -> String {
     }
 }
 
-fn check(context: &Context, database: &str, args: &SourceArgs) -> Result {
+fn check(context: &Context, database: &str, args: &SourceArgs, strict: StrictArgs) -> Result {
     let (trust, trusted) = args.trust(context)?;
     let is_given = args.trust.given()?.is_some();
     let nodes = || match is_given {
@@ -270,25 +287,38 @@ fn check(context: &Context, database: &str, args: &SourceArgs) -> Result {
     let running = || Ok(nodes().map_err(|failure| Failure::unreachable(failure.message))?);
     let mut sources = Vec::from_iter(args.files()?);
     sources.push(ChainSource::nodes(&running));
-    let verdict = verify(database, &trust, &mut sources).map_err(|error| {
+    let mut verdict = verify(database, &trust, &mut sources).map_err(|error| {
         let mut failure = Failure::from(error);
         failure.details.insert("ok".into(), false.into());
         failure
     })?;
+    let checked = if verdict.ok {
+        strict.check(unchecked_rows(&verdict))
+    } else {
+        let message = "the mirror differs from the chain";
+        Err(
+            Failure::new(Exit::Disagreement, "verification_failed", message)
+                .help("put the rows right, or mirror into a new database"),
+        )
+    };
+    verdict.ok = checked.is_ok();
     let mut document = json!(verdict);
     document["trusted"] = trusted.into();
-    if verdict.ok {
-        context.out.result(&document, || verdict_text(&verdict));
-        return Ok(());
+    if let Err(failure) = checked {
+        context.out.text(&verdict_text(&verdict));
+        return Err(failure.with_details(&document));
     }
-    context.out.text(&verdict_text(&verdict));
-    Err(Failure::new(
-        Exit::Disagreement,
-        "verification_failed",
-        "the mirror differs from the chain",
-    )
-    .help("put the rows right, or mirror into a new database")
-    .with_details(&document))
+    context.out.result(&document, || verdict_text(&verdict));
+    Ok(())
+}
+
+fn unchecked_rows(verdict: &Verdict) -> Option<Failure> {
+    (!verdict.unchecked.is_empty()).then(|| {
+        unchecked(
+            list_or("no source could confirm", &verdict.unchecked, ""),
+            "start the nodes that are down, name one that has all blocks with --node, or add a backup or a node's folder with --from",
+        )
+    })
 }
 
 fn verdict_text(verdict: &Verdict) -> String {

@@ -242,8 +242,7 @@ Examples:
     #[command(subcommand)]
     #[command(after_help = "\
 Examples:
-  tintype verify roots                       # all nodes in --dir, and its remotes
-  tintype verify roots --strict              # fails unless all validators are known to agree
+  tintype verify roots                       # all validators, the nodes in --dir, and its remotes
   tintype verify roots --node paris --node http://192.0.2.7:26001
   tintype verify chain                       # from the genesis, like a light client
   tintype verify chain --node http://192.0.2.7:26001 --trusting-period 7d
@@ -312,7 +311,7 @@ Examples:
 Examples:
   tintype doctor                             # check the testnet
   tintype doctor --dir /var/lib/tintype      # check a node")]
-    Doctor,
+    Doctor(verify::strictness::StrictArgs),
     /// Generate a shell completion script
     #[command(after_help = "\
 Examples:
@@ -370,7 +369,7 @@ impl Command {
                 | Self::Genesis(_)
                 | Self::Node(_)
                 | Self::Signer(_)
-                | Self::Doctor
+                | Self::Doctor(_)
                 | Self::Verify(VerifyCommand::Ledger { .. })
         )
     }
@@ -408,7 +407,7 @@ pub fn run(context: &Context, command: Command, program: fn() -> clap::Command) 
         Command::Join(args) => join::run(context, &args),
         Command::Genesis(args) => genesis::run(context, &args),
         Command::Node(args) => node::run(context, &args),
-        Command::Doctor => doctor::run(context),
+        Command::Doctor(strict) => doctor::run(context, strict),
         Command::Completions(args) => completions::run(context, &args, program()),
         Command::Man(args) => man::run(context, &args, program()),
     }

@@ -6,9 +6,10 @@ mod causes;
 mod peers;
 
 use crate::{
+    commands::verify::strictness::{StrictArgs, unchecked},
     failure::{Failure, Result},
     nodes::{
-        agreement::{NodeVerdict, text},
+        agreement::{NodeVerdict, RootVerdict, UnknownReason, text},
         chain_of,
         context::Context,
         folder::{Checked, FolderChecks, check_disk},
@@ -42,7 +43,7 @@ struct Check {
     ok: bool,
     found: String,
     help: String,
-    /// Set for the check of a state root. An unknown verdict does not fail the command.
+    /// Set for the check of a state root. A node that is stopped or has no state yet has none to check.
     #[serde(skip_serializing_if = "Option::is_none")]
     verdict: Option<NodeVerdict>,
 }
@@ -69,8 +70,9 @@ impl Check {
 }
 
 /// # Errors
-/// `unhealthy`, with the results of all checks, if one of them fails.
-pub fn run(context: &Context) -> Result {
+/// `unhealthy`, with the results of all checks, if one of them fails. `unchecked` if no certificate
+/// confirms the root of a node that has caught up.
+pub fn run(context: &Context, strict: StrictArgs) -> Result {
     let members = members(context)?;
     let mut checks = vec![
         Check::new("disk", finding(check_disk(&context.dir))),
@@ -90,6 +92,7 @@ pub fn run(context: &Context) -> Result {
     let mut verdicts = Vec::from_iter(nodes.iter().map(|node| (&*node.name, &node.verdict)));
     verdicts.extend(others.iter().map(|node| (&*node.name, &node.verdict)));
     let difference = text::difference(&verdicts);
+    let uncertified = strict.check(uncertified_roots(&nodes));
     let has_diverged = has_diverged_validator(&nodes, &others);
     let testnet = Testnet::at(&context.dir);
     let injected = testnet.faults().unwrap_or_default();
@@ -110,7 +113,8 @@ pub fn run(context: &Context) -> Result {
     }
     let failed = checks.iter().filter(|check| !check.ok).count();
     let remedies = remedies::merged(remedies.into_iter());
-    let document = json!({"ok": failed == 0, "checks": checks, "remedies": remedies});
+    let document =
+        json!({"ok": failed == 0 && uncertified.is_ok(), "checks": checks, "remedies": remedies});
     let text = || {
         let row = |c: &Check| {
             let mark = match (c.ok, &c.verdict) {
@@ -142,6 +146,10 @@ pub fn run(context: &Context) -> Result {
     // A divergence comes first, because it may be the cause of other failures.
     let failed_checks = checks.iter().filter(|check| !check.ok);
     let Some(first) = failed_checks.min_by_key(|check| check.verdict.is_none()) else {
+        if let Err(failure) = uncertified {
+            context.out.text(&text());
+            return Err(failure.with_details(&document));
+        }
         context.out.result(&document, text);
         return Ok(());
     };
@@ -156,6 +164,20 @@ pub fn run(context: &Context) -> Result {
             _ => first.help.clone(),
         })
         .with_details(&document))
+}
+
+fn uncertified_roots(nodes: &[NodeStatus]) -> Option<Failure> {
+    let uncertified = RootVerdict::Unknown {
+        reason: UnknownReason::NoCertificate,
+    };
+    let nodes = (nodes.iter()).filter(|node| node.ready && node.verdict.result == uncertified);
+    let reasons = text::reasons(nodes.map(|node| (&*node.name, node.verdict.evidence())));
+    (!reasons.is_empty()).then(|| {
+        unchecked(
+            format!("not checked: {reasons}"),
+            "check the state root with `tintype verify roots --trust HEIGHT:HASH` and a recent block from a source that you trust",
+        )
+    })
 }
 
 fn members(context: &Context) -> Result<Vec<Member>> {

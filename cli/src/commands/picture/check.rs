@@ -2,6 +2,7 @@
 
 use crate::{
     archives::{completeness::CompletenessArgs, download::NamedArchive, trust::TrustArgs},
+    commands::verify::strictness::StrictArgs,
     failure::{Exit, Failure, Result},
     names::Names,
     nodes::context::Context,
@@ -45,12 +46,13 @@ struct PictureCheckReport {
 }
 
 /// # Errors
-/// Exit code 4 if a signature, a hash or a proof is wrong.
+/// Exit code 4 if a signature, a hash or a proof is wrong, or if there is no root of trust.
 pub(super) fn run(
     context: &Context,
     file: &str,
     trust: &TrustArgs,
     completeness: CompletenessArgs,
+    strict: StrictArgs,
 ) -> Result {
     let options = RecoveryOptions {
         needs_picture: true,
@@ -59,6 +61,7 @@ pub(super) fn run(
     };
     let named = NamedArchive::get(context, file, || trust.resolve(context))?;
     let recovery = recover(std::slice::from_ref(&named.location), &options, None)?;
+    strict.check_trusted(context, &recovery)?;
     let (trust, supply, found) = (recovery.trust, recovery.supply, recovery.completeness);
     if found.lacks_picture {
         return Err(no_picture(named.origin().unwrap_or(file)).into());

@@ -1,12 +1,13 @@
 //! `tintype picture list`: how many transactions waited at each snapshot height.
 
-use super::{name, short_names};
+use super::{TrustedBlockArgs, name, short_names};
 use crate::{
-    failure::Result,
+    failure::{Exit, Failure, Result},
     names::Names,
     nodes::context::Context,
     output::table::{grouped, table},
 };
+use clap::Args;
 use client::{
     Client, ErrorKind, ProofChecker, from_nodes_in_order, get_listed_picture, get_pictures,
     open_until, waiting_by_prefix,
@@ -17,6 +18,15 @@ use recovery::parallel_requests::with_parallel_requests;
 use serde::Serialize;
 use serde_json::json;
 use std::sync::OnceLock;
+
+#[derive(Debug, Args)]
+pub struct ListArgs {
+    #[command(flatten)]
+    pub trust: TrustedBlockArgs,
+    /// With --csv: print the list although no node has some of the pictures
+    #[arg(long)]
+    pub allow_incomplete: bool,
+}
 
 /// A picture in the list. The numbers are `None` if no node has the blocks with the reports.
 #[derive(Debug, Default, Serialize)]
@@ -31,7 +41,12 @@ struct ListedPicture {
     open_until: Option<Height>,
 }
 
-pub(super) fn run(context: &Context, client: &Client, checker: &ProofChecker<'_>) -> Result {
+pub(super) fn run(
+    context: &Context,
+    client: &Client,
+    checker: &ProofChecker<'_>,
+    allows_incomplete: bool,
+) -> Result {
     let (list, verified) = get_pictures(checker)?;
     let mut heights: Vec<Height> = list.pictures.heights().collect();
     heights.reverse();
@@ -62,6 +77,12 @@ pub(super) fn run(context: &Context, client: &Client, checker: &ProofChecker<'_>
     let pictures: Vec<ListedPicture> =
         with_parallel_requests(|| heights.par_iter().map(read).collect::<client::Result<_>>())??;
     let is_complete = pictures.iter().all(|picture| picture.waiting.is_some());
+    if context.out.csv().is_some() && !is_complete && !allows_incomplete {
+        let message = "no node that was asked has some of the pictures";
+        return Err(Failure::new(Exit::Disagreement, "incomplete", message).help(
+            "ask a --node that has the older blocks; --allow-incomplete leaves their cells empty",
+        ));
+    }
     let document = json!({"pictures": pictures, "verified": verified, "complete": is_complete});
     context.out.result(&document, || {
         let rows: Vec<Vec<String>> = pictures.iter().map(ListedPicture::row).collect();

@@ -8,6 +8,7 @@ mod shown;
 
 use crate::{
     archives::{completeness::CompletenessArgs, name::SnapshotName, trust::TrustArgs},
+    commands::verify::strictness::StrictArgs,
     failure::Result,
     files::write_output,
     names::{Names, short_address},
@@ -45,7 +46,7 @@ pub struct TrustedBlockArgs {
 #[derive(Debug, Subcommand)]
 pub enum PictureCommand {
     /// List all pictures, newest first
-    List(TrustedBlockArgs),
+    List(list::ListArgs),
     /// Show which transactions waited where, and which were in flight
     Show {
         /// A snapshot's height, `latest`, or an exported file
@@ -95,6 +96,8 @@ pub enum PictureCommand {
         trust: TrustArgs,
         #[command(flatten)]
         completeness: CompletenessArgs,
+        #[command(flatten)]
+        strict: StrictArgs,
     },
 }
 
@@ -103,8 +106,8 @@ pub fn run(context: &Context, command: &PictureCommand) -> Result {
         Reading::new(context, trust.reading, trust.trust)?.run(None, show)
     };
     match command {
-        PictureCommand::List(trust) => read(trust, &|client, checker| {
-            list::run(context, client, checker)
+        PictureCommand::List(args) => read(&args.trust, &|client, checker| {
+            list::run(context, client, checker, args.allow_incomplete)
         }),
         PictureCommand::Show {
             height: SnapshotName::Stored(location),
@@ -149,7 +152,8 @@ pub fn run(context: &Context, command: &PictureCommand) -> Result {
             file,
             trust,
             completeness,
-        } => check::run(context, file, trust, *completeness),
+            strict,
+        } => check::run(context, file, trust, *completeness, *strict),
     }
 }
 

@@ -169,13 +169,17 @@ impl<'a> Survey<'a> {
             if let Some(node) = given.find(|node| node.key.is_none() && node.name == name) {
                 node.key = listed.validator;
             } else if self.options.adds_validators {
-                let node = NodeToCompare {
+                let local = (self.options.local_nodes.iter())
+                    .filter(|node| node.key == listed.validator)
+                    .min_by_key(|node| node.answer.is_err());
+                let node = local.cloned().unwrap_or_else(|| NodeToCompare {
                     name,
                     key: listed.validator,
                     answer: Err("its API was not asked".into()),
                     role: ComparisonRole::Other,
-                };
-                self.nodes.push(SurveyedNode::new(node, &[], None));
+                });
+                self.nodes
+                    .push(SurveyedNode::new(node, &[], self.options.height));
                 self.added.push(listed);
             }
         }

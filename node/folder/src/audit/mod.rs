@@ -86,9 +86,23 @@ pub struct AuditReport {
     pub executed_from: Option<Height>,
     /// What could not be checked, and why. Empty for a log that starts at height 1.
     pub unchecked: Vec<String>,
+    /// Set if more is unchecked than pruning explains.
+    #[serde(skip)]
+    pub missing_evidence: Option<MissingEvidence>,
     /// The first fault. The audit stops there.
     #[serde(skip)]
     pub fault: Option<Fault>,
+}
+
+/// Why an audit without a fault does not show that the node has the certified chain.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum MissingEvidence {
+    NoBlocksYet,
+    /// The node follows only some spaces.
+    KeepsNoBlocks,
+    /// The log starts above height 1, and a kept snapshot is damaged or cannot be verified, or there
+    /// is none.
+    UnusableSnapshot,
 }
 
 #[deprecated(note = "use `AuditReport`")]
@@ -133,13 +147,15 @@ pub fn verify_ledger(
         match verify_once(dir, &genesis, state.clone(), progress) {
             Err(AuditError::Store(StoreError::Io { source, path, .. }))
                 if source.kind() == ErrorKind::NotFound && !path.is_symlink() => {}
+            Err(AuditError::Outrun) => {}
             done => return done,
         }
     }
     Err(AuditError::Outrun)
 }
 
-/// Fails with "not found" if the node prunes a segment that is still to be read.
+/// Fails with "not found" if the node prunes a segment that is still to be read, and with
+/// [`AuditError::Outrun`] if it deletes the snapshots.
 fn verify_once(
     dir: &NodeDir,
     genesis: &Genesis,
@@ -193,6 +209,9 @@ fn verify_once(
         audit.report.fault = Some(fault);
     }
     audit.finish_report();
+    if audit.report.missing_evidence.is_some() && audit.snapshots.has_lost_one {
+        return Err(AuditError::Outrun);
+    }
     if let Some(cut) = report.torn_tail {
         let path = cut.path.display();
         let offset = cut.offset;
@@ -221,11 +240,15 @@ fn without_blocks(
     snapshots: &VerifiedSnapshots,
     next: Option<Height>,
 ) -> AuditReport {
-    let mut report = AuditReport::default();
+    let mut report = AuditReport {
+        missing_evidence: Some(MissingEvidence::NoBlocksYet),
+        ..AuditReport::default()
+    };
     let config = dir.config();
     if config.is_ok_and(|config| !config.sync.spaces.is_empty()) {
         let why = "no blocks: this node follows only some spaces, and keeps no blocks";
         report.unchecked.push(why.into());
+        report.missing_evidence = Some(MissingEvidence::KeepsNoBlocks);
         return report;
     }
     // A node creates its index at its first start. If it starts from a snapshot, it first creates the log, and only then forgets that it
@@ -368,6 +391,12 @@ impl Audit {
     fn finish_report(&mut self) {
         self.report.executed_from = self.verifier.executed_from();
         self.report.unchecked = self.verifier.unchecked();
+        // A state ties all blocks before it to a verified certificate.
+        let lacks_state = !self.verifier.has_state()
+            || !self.report.unchecked.is_empty() && !self.snapshots.unused.is_empty();
+        if self.report.fault.is_none() && lacks_state {
+            self.report.missing_evidence = Some(MissingEvidence::UnusableSnapshot);
+        }
         if !self.report.unchecked.is_empty() {
             self.report.unchecked.append(&mut self.snapshots.unused);
         }

@@ -25,6 +25,8 @@ pub(super) struct VerifiedSnapshots {
     pub(super) is_syncing: bool,
     /// Snapshots that could not be used, and why.
     pub(super) unused: Vec<String>,
+    /// Whether the node has deleted a snapshot before it was loaded.
+    pub(super) has_lost_one: bool,
 }
 
 impl VerifiedSnapshots {
@@ -42,6 +44,7 @@ impl VerifiedSnapshots {
             manifests: BTreeMap::new(),
             genesis_set: genesis_set.clone(),
             unused: kept.unreadable,
+            has_lost_one: false,
         };
         // In order of height: each is verified with the validators of the genesis or of a verified snapshot.
         let chain = genesis.chain_id();
@@ -80,6 +83,11 @@ impl VerifiedSnapshots {
             }
         }
         Err(first_error.unwrap_or_default())
+    }
+
+    fn is_deleted(&self, height: Height) -> bool {
+        let kept = self.inspector.manifests();
+        kept.is_ok_and(|kept| (kept.manifests.iter()).all(|one| one.height_claimed() != height))
     }
 
     fn add_unused(&mut self, height: Height, why: &str) {
@@ -123,6 +131,10 @@ impl VerifiedSnapshots {
         let header = manifest.header().clone();
         match loaded {
             Ok(state) => Some((header, state)),
+            Err(_) if self.is_deleted(height) => {
+                self.has_lost_one = true;
+                None
+            }
             Err(why) => {
                 self.add_unused(height, &why);
                 None

@@ -10,8 +10,8 @@ use super::{
 };
 use client::{Error, Result};
 use ledger::text::secrets::without_passwords;
-use postgres::{error::SqlState, types::ToSql};
-use std::error::Error as _;
+use postgres::{config::SslMode, error::SqlState, types::ToSql};
+use std::{error::Error as _, io};
 
 const FETCHED_ROWS_MAX: usize = 2_000;
 /// A cast fails for text that is no JSON, and for some that is.
@@ -24,6 +24,8 @@ const SCHEMA_QUERY: &str = r#"SELECT quote_ident(current_schema()) FROM
     substring(current_setting('search_path') FROM '^(?:\s*"?\$user"?\s*,)?\s*("(?:[^"]|"")*"|[^,\s]*)') AS named
     WHERE current_schema() IN (current_user, lower(named), replace(btrim(named, '"'), '""', '"'))"#;
 const ENCODING_HELP: &str = "create a database with `createdb --encoding UTF8 --template template0`; `pg_dump` can move a mirror there";
+const TLS_HELP: &str = "turn on `ssl` in the server, and pass the certificate that signs its own with --ca-file; \
+    sslmode=disable in the URL, or PGSSLMODE=disable, sends the chain's data unencrypted";
 
 pub(super) struct Postgres {
     client: postgres::Client,
@@ -35,7 +37,13 @@ impl Postgres {
     pub fn connect(url: &str) -> Result<Self> {
         let name = without_passwords(url.split('?').next().unwrap_or_default());
         let (config, tls) = settings::read(url, &name)?;
-        let mut client = config.connect(tls).map_err(|why| failed(&name, &why))?;
+        let mut client = config.connect(tls).map_err(|why| {
+            let error = failed(&name, &why);
+            if config.get_ssl_mode() != SslMode::Disable && may_be_tls(&why) {
+                return error.help(TLS_HELP);
+            }
+            error
+        })?;
         let found = client
             .query_opt(SCHEMA_QUERY, &[])
             .and_then(|row| row.map(|row| row.try_get(0)).transpose());
@@ -231,6 +239,15 @@ fn field(text: Option<&str>, kind: ColumnType) -> Field {
         ColumnType::Text | ColumnType::Time => None,
     };
     typed.unwrap_or_else(|| Field::word(text))
+}
+
+/// The client does not tell its kinds of errors, so this excludes those of the server and of the
+/// network. rustls reports a bad certificate as invalid data.
+fn may_be_tls(why: &postgres::Error) -> bool {
+    let cause = why
+        .source()
+        .and_then(|cause| cause.downcast_ref::<io::Error>());
+    why.code().is_none() && cause.is_none_or(|cause| cause.kind() == io::ErrorKind::InvalidData)
 }
 
 fn failed(name: &str, why: &postgres::Error) -> Error {

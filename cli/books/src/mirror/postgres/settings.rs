@@ -1,13 +1,17 @@
 //! The settings of a connection: those of the URL, and for the rest libpq's environment variables.
 //!
-//! TLS always verifies the server's certificate and name. A variable that asks for a protection
-//! which this client lacks is refused.
+//! A connection to another host uses TLS, unless `sslmode` says otherwise. TLS always verifies the
+//! server's certificate and name. A variable that asks for a protection which this client lacks is
+//! refused.
 
 use super::{failed, failure};
 use client::{CaFile, Result};
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
-use postgres::Config;
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use postgres::{
+    Config,
+    config::{Host, SslMode},
+};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -68,26 +72,44 @@ pub(super) fn read(url: &str, name: &str) -> Result<(Config, MakeRustlsConnect)>
     };
     let (mode, roots) = (take("sslmode"), take("sslrootcert"));
     let implies_tls = roots.is_some() || variable("PGREQUIRESSL").is_some_and(|value| value == "1");
+    let others = String::from_iter(all.iter().map(|(key, value)| format!("&{key}={value}")));
+    let url = format!(
+        "postgres://{hosts}?sslmode=disable{}",
+        others.replace('@', "%40")
+    );
+    let mut config: Config = url.parse().map_err(|why| failed(name, &why))?;
     let mode = match mode.as_deref() {
-        Some("require" | "verify-ca" | "verify-full") => "require",
-        None | Some("allow" | "prefer") if implies_tls => "require",
-        None | Some("allow" | "prefer" | "disable") => "disable",
+        Some("require" | "verify-ca" | "verify-full") => SslMode::Require,
+        None | Some("allow" | "prefer") if implies_tls => SslMode::Require,
+        None if !is_local(&config) => SslMode::Require,
+        Some("prefer") if !is_local(&config) => SslMode::Prefer,
+        None | Some("allow" | "prefer" | "disable") => SslMode::Disable,
         Some(other) => {
             return Err(failure(name, &format_args!("invalid sslmode {other:?}"))
                 .help("use verify-full or disable"));
         }
     };
-    let others = String::from_iter(all.iter().map(|(key, value)| format!("&{key}={value}")));
-    let url = format!(
-        "postgres://{hosts}?sslmode={mode}{}",
-        others.replace('@', "%40")
-    );
-    let mut config: Config = url.parse().map_err(|why| failed(name, &why))?;
+    config.ssl_mode(mode);
     if config.get_connect_timeout().is_none() {
         config.connect_timeout(CONNECT_TIMEOUT);
     }
-    let roots = roots.filter(|file| mode == "require" && file != "system");
+    let roots = roots.filter(|file| mode == SslMode::Require && file != "system");
     Ok((config, tls(roots.as_deref(), name)?))
+}
+
+/// Whether every address that may be tried is loopback or a Unix socket.
+fn is_local(config: &Config) -> bool {
+    let is_loopback = |ip: &IpAddr| ip.to_canonical().is_loopback();
+    // With `hostaddr`, the host is only the name in the certificate.
+    if !config.get_hostaddrs().is_empty() {
+        return config.get_hostaddrs().iter().all(is_loopback);
+    }
+    config.get_hosts().iter().all(|host| match host {
+        Host::Tcp(name) => {
+            name.eq_ignore_ascii_case("localhost") || name.parse().is_ok_and(|ip| is_loopback(&ip))
+        }
+        Host::Unix(_) => true,
+    })
 }
 
 fn variable(name: &str) -> Option<String> {

@@ -2,7 +2,8 @@
 //!
 //! The check for each kind of answer returns the fields that it has verified. An entry's fields are
 //! decoded from its proof, and never copied from the file. Whatever else the file contains is
-//! reported as not proven, so a field that no check knows cannot pass as verified.
+//! reported as not proven. A field that no release writes fails the command, because it may mislead
+//! a person who reads the file.
 
 mod advice;
 mod block;
@@ -11,10 +12,11 @@ mod node_words;
 mod state;
 mod transaction;
 
+use super::strictness::{StrictArgs, unchecked};
 use crate::{
     failure::{Failure, Result},
     names::Names,
-    nodes::{context::Context, saved_proof::SAVED_PROOF_BYTES_MAX},
+    nodes::{agreement::text, context::Context, saved_proof::SAVED_PROOF_BYTES_MAX},
     output::table::{fields, grouped},
     testnet::Testnet,
     text::operation::describe,
@@ -44,6 +46,20 @@ const OLD_KEYS_ASSUMPTION: &str = "no keys with a third of the voting power, at 
 /// The chain's unit is in its state, and so not in the file.
 const AMOUNTS_NOTE: &str =
     "integers as the ledger stores them: if the chain's unit has two decimals, 1,250 is 12.50";
+/// The unproven fields of the HTTP API and of releases up to 0.1.7, besides those that each kind of
+/// answer names, and the evidence that a trusted block makes unnecessary.
+const EXPECTED_UNPROVEN: [&str; 10] = [
+    "certificate",
+    "failed_operation",
+    "fee",
+    "help",
+    "message",
+    "movements",
+    "node_says",
+    "pictures",
+    "trust_path",
+    "verified",
+];
 const AMOUNT_FIELDS: [&str; 3] = ["balance", "deposit", "paid"];
 const ADDRESS_FIELDS: [&str; 5] = ["account", "address", "owner", "sender", "writer"];
 
@@ -57,6 +73,8 @@ pub struct AnswerArgs {
     /// Trust this block instead of the genesis. It must be the block of the answer's `header`
     #[arg(long, value_name = "HEIGHT:HASH", conflicts_with = "genesis")]
     pub trust: Option<Checkpoint>,
+    #[command(flatten)]
+    pub strict: StrictArgs,
 }
 
 /// A file's content, and what it is verified with.
@@ -144,6 +162,8 @@ pub fn run(context: &Context, args: &AnswerArgs) -> Result {
         proven: checked.proven,
         assumption: rests_on_keys.then_some(OLD_KEYS_ASSUMPTION),
     };
+    args.strict
+        .check(report.unknown_fields(checked.not_proven))?;
     context
         .out
         .result(&report, || report.text(&checked.operations, &names));
@@ -277,6 +297,18 @@ impl CheckedAnswer {
 }
 
 impl AnswerCheckReport {
+    /// `usual` are the unproven fields of this kind of answer.
+    fn unknown_fields(&self, usual: &[&str]) -> Option<Failure> {
+        let is_expected = |name: &str| usual.contains(&name) || EXPECTED_UNPROVEN.contains(&name);
+        let paths = self.not_proven.iter().map(String::as_str);
+        let unknown = Vec::from_iter(paths.filter(|path| !path.split('.').any(is_expected)));
+        (!unknown.is_empty()).then(|| {
+            let message = format!("the proof is valid, but does not cover {}", text::names(&unknown));
+            let remedy = "ask for the file as `tintype query ... --json --proof` wrote it; if a newer release wrote it, update tintype";
+            unchecked(message, remedy).with_details(&json!({"not_proven": self.not_proven}))
+        })
+    }
+
     fn text(&self, operations: &[Operation], names: &Names) -> String {
         let verdict = match (self.assumption, self.block_hash) {
             (Some(_), _) => "yes: proof and certificate are valid",

@@ -4,9 +4,10 @@
 //! is asked for the last block. If one of them has a different block that is certified, too, the chain has forked, and both blocks are
 //! reported.
 
+use super::strictness::{StrictArgs, unchecked};
 use crate::{
     failure::{Exit, Failure, Result},
-    nodes::{KnownNode, context::Context},
+    nodes::{KnownNode, Selection, agreement::text::reasons, context::Context},
     output::table::{fields, grouped, or_dash, table},
     testnet::{Testnet, create::now},
 };
@@ -18,12 +19,15 @@ use ledger::{
     light::{
         Checkpoint, Clock, FollowError, FollowReport, LightBlock, TrustedHeader, follow_across_gaps,
     },
+    text::secrets::without_passwords,
     units::Height,
 };
 use serde::Serialize;
 use std::{cmp::Reverse, collections::BTreeMap, str::FromStr, time::Duration};
 
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long a node in `--node` gets for a block that the others have just committed.
+const NEW_BLOCK_DELAY: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Args)]
 pub struct ChainArgs {
@@ -36,6 +40,8 @@ pub struct ChainArgs {
     /// Verify up to this height [default: latest]
     #[arg(long, value_name = "H")]
     pub height: Option<u64>,
+    #[command(flatten)]
+    pub strict: StrictArgs,
 }
 
 /// A length of time, such as `14d`, `36h`, `10m` or `90s`.
@@ -96,9 +102,43 @@ pub fn run(context: &Context, args: &ChainArgs) -> Result {
         true => selection.nodes.iter().flat_map(KnownNode::client).collect(),
         false => selection.usable()?,
     };
-    let report = check(&clients, genesis, args)?;
+    let mut report = check(&clients, genesis.clone(), args)?;
+    if args.strict.is_strict() && unchecked_nodes(&selection, &report).is_some() {
+        std::thread::sleep(NEW_BLOCK_DELAY);
+        let height = Some(report.to.0);
+        report = check(&clients, genesis, &ChainArgs { height, ..*args })?;
+    }
+    let unchecked = unchecked_nodes(&selection, &report);
+    args.strict
+        .check(unchecked.map(|failure| failure.with_details(&report)))?;
     context.out.result(&report, || text(&report));
     Ok(())
+}
+
+/// A node that the user has named, and that lacks the block, could be on another branch.
+fn unchecked_nodes(selection: &Selection, report: &ChainCheckReport) -> Option<Failure> {
+    let named = selection.nodes.iter().filter(|_| selection.is_given);
+    let lacking = reasons(named.filter_map(|node| {
+        match report
+            .nodes
+            .iter()
+            .find(|witness| witness.name == node.name())
+        {
+            Some(witness) => Some((node.name(), witness.why.as_deref()?)),
+            None => Some((node.name(), "it does not answer")),
+        }
+    }));
+    (!lacking.is_empty()).then(|| {
+        let message = format!(
+            "block {} is certified, but was not compared with {}",
+            report.to,
+            without_passwords(&lacking)
+        );
+        unchecked(
+            message,
+            "start the node and let it catch up, or pass a --height that it has",
+        )
+    })
 }
 
 /// Verifies the chain up to the height that half of the nodes have, and compares that block on all nodes.

@@ -94,6 +94,7 @@ fn follow_all(
         trust,
         trusting_period: "14d".parse().unwrap(),
         height: None,
+        strict: StrictArgs::default(),
     };
     check(clients, Ok(genesis.clone()), &args)
 }

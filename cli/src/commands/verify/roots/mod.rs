@@ -1,7 +1,9 @@
 //! `tintype verify roots`: compares the state roots of all nodes, and names those that it could not.
 
 mod report;
+mod unproven;
 
+use super::strictness::{StrictArgs, unchecked};
 use crate::{
     failure::{Exit, Failure, Result},
     governance::changes::validator_names,
@@ -10,6 +12,7 @@ use crate::{
         KnownNode, OTHER_CHAIN_HELP, Selection,
         agreement::{Certifier, ComparisonOptions, NodeVerdict, RootVerdict, UnknownReason, text},
         context::Context,
+        pinning::pinned_genesis,
         proofs::proof_checker,
         roots::{Roots, compare_nodes},
     },
@@ -19,26 +22,26 @@ use client::paths;
 use ledger::{light::Checkpoint, text::secrets::without_passwords, units::Height};
 use report::report;
 use std::time::Duration;
+use unproven::{ADD_HEADERS, CATCH_UP};
 
 /// How long the other nodes get for a block that one node has just committed, or for its attestation.
 const NEW_BLOCK_DELAY: Duration = Duration::from_secs(2);
-const CATCH_UP: &str = "wait until the nodes run and have caught up; `tintype status` shows their heights, and what holds them back";
 const VERIFY_CHAIN: &str = "check --trust, if you gave it, and run `tintype verify chain`, which shows a false header or both branches of a fork";
 
 /// # Errors
-/// Exit code 4 if nodes disagree or cannot be compared, 5 if one does not answer. The nodes of a
-/// testnet are stopped at will, so those are only named, unless the check `is_strict`.
+/// Exit code 4 if nodes disagree or lack evidence, 5 if none answers.
 pub fn run(
     context: &Context,
     height: Option<Height>,
     trust: Option<Checkpoint>,
-    is_strict: bool,
+    strict: StrictArgs,
 ) -> Result {
+    let is_strict = strict.is_strict();
     // A trusted block replaces the folder's genesis.
     let selection = context
         .selection()?
         .bound_to_genesis(context.dir_given && trust.is_none());
-    let certifier = Certifier::of_folder(&context.dir, trust)?;
+    let certifier = certifier(context, &selection, trust)?;
     let mut options = ComparisonOptions {
         certifier: certifier.as_ref(),
         height,
@@ -47,9 +50,9 @@ pub fn run(
         ..ComparisonOptions::default()
     };
     let is_alone = |roots: &Roots| has_several(&selection, roots) && roots.distinct() < 2;
-    let strict_failure = |roots: &Roots| is_strict.then(|| not_proven(roots, height)).flatten();
     let mut roots = compare_nodes(&selection, options)?;
-    let may_be_early = roots.agree && roots.has_trust && strict_failure(&roots).is_some();
+    let may_be_early =
+        is_strict && roots.agree && roots.has_trust && !unproven::nodes(&roots).is_empty();
     if may_be_early || is_alone(&roots) && roots.nodes.len() > 1 {
         std::thread::sleep(NEW_BLOCK_DELAY);
         // On a busy chain, the attestations of a newer snapshot may be under way by now.
@@ -57,14 +60,20 @@ pub fn run(
         roots = compare_nodes(&selection, options)?;
     }
     name_signers(context, &selection, &mut roots);
+    let unproven = unproven::failure(context, &roots, height.is_some());
     let failure = match failure(&selection, &roots, is_alone(&roots)) {
-        Some(failure) if failure.exit == Exit::Disagreement => Some(failure),
-        other => strict_failure(&roots).or(other),
+        None => strict.check(unproven).err(),
+        // --no-strict does not accept these, but `unproven` has the more exact remedies.
+        Some(failure) if failure.code == "unchecked" || failure.exit == Exit::Unreachable => {
+            unproven.filter(|_| is_strict).or(Some(failure))
+        }
+        fault => fault,
     };
     let Some(failure) = failure else {
         context.out.result(&roots, || report(&roots));
-        if selection.is_given {
-            warn_of_dispute(context, &roots);
+        // Only the nodes in --node were compared, so a diverged validator would go unnoticed.
+        if let Some(dispute) = roots.reported_dispute.filter(|_| !options.adds_validators) {
+            context.out.note(&format!("warning: {}", visible(&dispute)));
         }
         return Ok(());
     };
@@ -74,17 +83,23 @@ pub fn run(
     Err(failure.with_details(&roots))
 }
 
-/// With `--node`, the exit code is about those nodes, so a diverged validator could go unnoticed.
-fn warn_of_dispute(context: &Context, roots: &Roots) {
-    let Some(dispute) = &roots.reported_dispute else {
-        return;
+/// A folder whose remotes did not answer `remote add` has no genesis yet.
+fn certifier(
+    context: &Context,
+    selection: &Selection,
+    trust: Option<Checkpoint>,
+) -> Result<Option<Certifier>> {
+    let certifier = Certifier::of_folder(&context.dir, trust)?;
+    if certifier.is_some() || selection.is_given {
+        return Ok(certifier);
+    }
+    let Ok(node) = selection.best() else {
+        return Ok(None);
     };
-    let help = "to check all validators, run `tintype verify roots` without --node; if --dir has no node, first run `tintype remote add NAME URL`";
-    context.out.note(&format!(
-        "warning: {}\nhelp: {}",
-        visible(dispute),
-        context.advice(help)
-    ));
+    Ok(Certifier::new(
+        pinned_genesis(context, &node)?.as_ref(),
+        None,
+    ))
 }
 
 fn name_signers(context: &Context, selection: &Selection, roots: &mut Roots) {
@@ -122,6 +137,7 @@ fn has_several(selection: &Selection, roots: &Roots) -> bool {
     selection.nodes.iter().filter(follows_chain).count() > 1
 }
 
+/// The errors that `--no-strict` does not accept. A testnet's nodes may be stopped then.
 fn failure(selection: &Selection, roots: &Roots, is_alone: bool) -> Option<Failure> {
     let height = roots.height;
     let reasons = text::reasons(roots.left_out.iter().map(|node| (&*node.name, &*node.why)));
@@ -153,7 +169,7 @@ fn failure(selection: &Selection, roots: &Roots, is_alone: bool) -> Option<Failu
     if is_alone && !lacks_answers {
         let mut message = format!("nothing was compared: only one node has height {height}");
         message.extend((!reasons.is_empty()).then(|| format!("; {reasons}")));
-        return Some(Failure::new(Exit::Disagreement, "not_compared", message).help(CATCH_UP));
+        return Some(unchecked(message, CATCH_UP));
     }
     let has_compared = roots.distinct() > 1
         || roots.certificate.is_some()
@@ -162,10 +178,8 @@ fn failure(selection: &Selection, roots: &Roots, is_alone: bool) -> Option<Failu
         let message = format!(
             "nothing was compared: no other node answers, and no certificate of height {height} can be verified"
         );
-        return Some(
-            Failure::new(Exit::Disagreement, "not_compared", message)
-                .help("see `tintype status`, or name other nodes with --node"),
-        );
+        let remedy = "see `tintype status`, or name other nodes with --node";
+        return Some(unchecked(message, remedy));
     }
     let is_needed = |node: &KnownNode| {
         let may_stop = matches!(node, KnownNode::OfTestnet(_)) && !selection.is_given;
@@ -178,48 +192,12 @@ fn failure(selection: &Selection, roots: &Roots, is_alone: bool) -> Option<Failu
     })
 }
 
-/// The error of `--strict`. Each validator has a verdict then, unless no block is certified.
-fn not_proven(roots: &Roots, height: Option<Height>) -> Option<Failure> {
-    let failed = |message: String| Failure::new(Exit::Disagreement, "not_compared", message);
-    if !roots.has_trust {
-        let help = "set --dir to the folder with the chain's genesis.json, or pass --trust";
-        return Some(failed("no certificate was checked".into()).help(help));
-    }
-    let selected = roots.nodes.iter().map(|node| (&node.name, &node.verdict));
-    let left_out = roots
-        .left_out
-        .iter()
-        .map(|node| (&node.name, &node.verdict));
-    let validators = roots.others.iter().filter(|node| node.validator);
-    let required = selected
-        .chain(left_out)
-        .chain(validators.map(|node| (&node.name, &node.verdict)));
-    let unproven = required.filter(|(_, verdict)| !verdict.agrees_with_certificate());
-    let reasons = text::reasons(unproven.map(|(name, verdict)| {
-        let why = verdict.why.as_deref();
-        (
-            name.as_str(),
-            why.unwrap_or("no node has a certificate for its height"),
-        )
-    }));
-    let remedy = match height {
-        Some(_) => {
-            "give --height a height from `tintype picture list`, or ask the validators' APIs"
-        }
-        None => "wait for the next, or run `tintype snapshot take`",
-    };
-    let help = format!(
-        "start the nodes that are down, and wait until they have caught up. Validators whose APIs \
-         are not asked sign their roots at each snapshot: {remedy}"
-    );
-    (!reasons.is_empty()).then(|| failed(format!("not compared: {reasons}")).help(help))
-}
-
 /// The error for nodes that answer, and still are not known to agree with the others.
 fn not_compared(roots: &Roots) -> Option<Failure> {
-    let failed = |message: String| Failure::new(Exit::Disagreement, "not_compared", message);
     if let Some(fault) = &roots.certificate_fault {
-        return Some(failed(fault.clone()).help(VERIFY_CHAIN));
+        return Some(
+            Failure::new(Exit::Disagreement, "not_compared", fault.clone()).help(VERIFY_CHAIN),
+        );
     }
     let nodes = Vec::from_iter(
         roots
@@ -230,9 +208,7 @@ fn not_compared(roots: &Roots) -> Option<Failure> {
     let help = match nodes.first()?.verdict.result {
         RootVerdict::Unknown {
             reason: UnknownReason::NoCertificate,
-        } => {
-            "add a node that has the headers with --node, or pass a recent block with --trust HEIGHT:HASH"
-        }
+        } => ADD_HEADERS,
         _ => CATCH_UP,
     };
     let reasons = text::reasons(nodes.iter().map(|node| {
@@ -242,7 +218,7 @@ fn not_compared(roots: &Roots) -> Option<Failure> {
             why.unwrap_or("no height in common with the other nodes"),
         )
     }));
-    Some(failed(format!("not compared: {reasons}")).help(help))
+    Some(unchecked(format!("not checked: {reasons}"), help))
 }
 
 fn help_for_difference(selection: &Selection, roots: &Roots) -> String {
@@ -331,12 +307,8 @@ mod tests {
                 "the state of bern is unknown; 2 of 3 nodes agree",
                 Some("unreachable"),
             ),
-            (
-                &[&dead],
-                "no other node has height 100",
-                Some("not_compared"),
-            ),
-            (&[&twin], "the same node as paris", Some("not_compared")),
+            (&[&dead], "no other node has height 100", Some("unchecked")),
+            (&[&twin], "the same node as paris", Some("unchecked")),
             (&[&rome, &stranger], "runs chain cdcd", Some("other_chain")),
         ] {
             let (text, found) = outcome(others);

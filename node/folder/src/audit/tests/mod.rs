@@ -2,7 +2,7 @@
 
 mod pruned;
 
-use super::{AuditReport, Fault, verify_ledger};
+use super::{AuditReport, Fault, MissingEvidence, verify_ledger};
 use crate::config::{Config, NodeDir};
 use crate::test_chain::Chain;
 use ledger::{
@@ -101,6 +101,7 @@ fn an_empty_ledger_has_no_fault() {
     let report = audit(&dir);
     assert_eq!((report.fault, report.blocks), (None, 0));
     assert!(report.unchecked.join("; ").contains("has none yet"));
+    assert_eq!(report.missing_evidence, Some(MissingEvidence::NoBlocksYet));
 }
 
 #[test]
@@ -397,6 +398,7 @@ fn without_that_snapshot_execution_starts_from_the_next_one() {
         unchecked.contains("10 blocks were not executed"),
         "{unchecked}"
     );
+    assert_eq!(report.missing_evidence, None);
     // State roots are checked from there on.
     chain.resign(35, |b| b.block.header.state_root = StateRoot([3; 32]));
     let (_keep, dir) = folder();
@@ -414,6 +416,10 @@ fn without_any_snapshot_everything_but_execution_is_checked() {
     let report = audit(&dir);
     assert_eq!((report.fault, report.executed_from), (None, None));
     assert_eq!(report.unchecked.len(), 2, "{:?}", report.unchecked);
+    assert_eq!(
+        report.missing_evidence,
+        Some(MissingEvidence::UnusableSnapshot)
+    );
     type Damage = fn(&mut Chain);
     let cases: [(&str, Damage); 4] = [
         ("signature", |c| {
@@ -455,6 +461,10 @@ fn a_damaged_or_foreign_snapshot_is_not_used() {
         "{unchecked}"
     );
     assert!(unchecked.contains("checksum"), "{unchecked}");
+    assert_eq!(
+        report.missing_evidence,
+        Some(MissingEvidence::UnusableSnapshot)
+    );
 
     let (_keep, other_dir) = folder();
     let mut other = Chain::new(BLOCKS);
