@@ -7,6 +7,7 @@
 //! because retention must not run beside that.
 
 use crate::{
+    backup_plain_http,
     block_follower::{BlockFollower, FELL_BEHIND, NEW_PLACE, Resumed, stored_header},
     blocks::{fetch_page, from_any, from_any_unless_pruned},
     error::{not_found, store_error},
@@ -53,6 +54,10 @@ const SILENT_NODES_TIMEOUT: Duration = Duration::from_secs(300);
 /// How long older blocks may delay the first new one, and later the next snapshot.
 const OLDER_AT_START: Duration = Duration::from_secs(10);
 const OLDER_AT_A_TIME: Duration = Duration::from_secs(2);
+
+const REFUSED: &str = "Nothing is stored until the backup has a valid token, and blocks that are pruned \
+    meanwhile are lost to it. Run `tintype token add backup --scope read` on the node's host, and \
+    restart the backup with that token in TINTYPE_TOKEN";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BackupJob {
@@ -117,7 +122,8 @@ impl Backup<'_> {
     }
 
     /// Stores snapshots and blocks in `place`, where the exporter writes. Returns only with an error.
-    pub fn follow_chain(&self, place: &BackupPlace) -> Result {
+    /// `plain_urls` are those of the nodes that get a token or a password in clear.
+    pub fn follow_chain(&self, place: &BackupPlace, plain_urls: &[String]) -> Result {
         let nodes = (self.nodes)()?;
         from_any(&nodes, older_node::refuse)?;
         let chain = chain_of(&nodes)?;
@@ -138,6 +144,7 @@ impl Backup<'_> {
             Resumed::Behind(from) if self.wait_for_block(from) => resume(&(self.nodes)()?)?,
             resumed => resumed,
         };
+        backup_plain_http::record(place, plain_urls)?;
         let mut follower = match resumed {
             Resumed::Following(follower) => *follower,
             Resumed::NotBegun => self.begin(place, &mut cursor, &mut older)?,
@@ -427,7 +434,10 @@ impl Backup<'_> {
     fn report_once(&self, job: BackupJob, failure: Option<Error>, reported: &mut Option<Error>) {
         (self.progress)(BackupProgress::Failing(job, failure.is_some()));
         if let Some(why) = failure.as_ref().filter(|_| failure != *reported) {
-            self.exporter.observer.note(&format!("trying again: {why}"));
+            self.exporter.observer.note(&match &*why.code {
+                "unauthorized" => format!("warning: {why}. {REFUSED}"),
+                _ => format!("trying again: {why}"),
+            });
         }
         *reported = failure;
     }

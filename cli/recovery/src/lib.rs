@@ -26,6 +26,7 @@
 pub mod atomic_file;
 pub mod backup;
 pub mod backup_monitor;
+pub mod backup_plain_http;
 mod base;
 mod block_follower;
 mod blocks;

@@ -186,9 +186,12 @@ impl Cli {
                 | Command::Completions(_)
                 | Command::Man(_)
         );
-        match self.command {
+        let apply =
+            || crate::nodes::credentials::apply(context.out, &context.dir, &given, asks_nodes);
+        match &self.command {
             Command::Node(_) | Command::Signer(_) | Command::Remote(_) => Ok(()),
-            _ => crate::nodes::credentials::apply(context.out, &context.dir, &given, asks_nodes),
+            Command::Backup(args) => crate::commands::backup::apply_secrets(context, args, apply),
+            _ => apply(),
         }
     }
 

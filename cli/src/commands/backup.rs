@@ -3,15 +3,17 @@
 use crate::{
     archives::{S3_HELP, completeness::CompletenessArgs, trust::TrustArgs},
     failure::{Exit, Failure, Result},
-    nodes::context::Context,
+    nodes::{KnownNode, context::Context},
     output::table::{fields, grouped},
     testnet::create::now,
 };
 use clap::{Args, Subcommand};
+use client::{PLAIN_HTTP_CODE, allow_http_in_process};
 use ledger::units::Height;
 use recovery::{
     backup::{Backup, BackupProgress},
     backup_monitor::BackupMonitor,
+    backup_plain_http,
     export::{Destination, Exporter},
     gaps::BlockGap,
     place::BackupPlace,
@@ -92,6 +94,39 @@ pub fn run(context: &Context, args: &BackupArgs) -> Result {
     })
 }
 
+/// Runs `apply`, which gives the clients their secrets. Its refusal of plain HTTP does not hold for
+/// a backup that depends on that, see [`backup_plain_http`].
+pub fn apply_secrets(context: &Context, args: &BackupArgs, apply: impl Fn() -> Result) -> Result {
+    let (refusal, place) = match (apply(), &args.place) {
+        (Err(refusal), Some(place)) if refusal.code == PLAIN_HTTP_CODE => (refusal, place),
+        (applied, _) => return applied,
+    };
+    // No node is asked before the decision.
+    allow_http_in_process();
+    apply()?;
+    let urls = plain_urls(context)?;
+    if !backup_plain_http::allows(&BackupPlace::open(place)?, &urls)? {
+        return Err(refusal);
+    }
+    context.out.note(&format!(
+        "warning: this backup began with an earlier release, and still sends its secret unencrypted to {}; use https://, or confirm with --allow-http",
+        urls.join(", ")
+    ));
+    Ok(())
+}
+
+fn plain_urls(context: &Context) -> Result<Vec<String>> {
+    let urls = context.selection()?.nodes.into_iter().filter_map(|node| {
+        let KnownNode::Remote(client) = node else {
+            return None;
+        };
+        let secrets = client.credentials();
+        let has_secret = secrets.token.is_some() || secrets.login.is_some();
+        (has_secret && client.is_plain_http()).then(|| client.url().to_owned())
+    });
+    Ok(urls.collect())
+}
+
 fn follow(context: &Context, args: &BackupArgs, place: &BackupPlace) -> Result {
     let monitor = BackupMonitor::default();
     args.http.map_or(Ok(()), |address| monitor.serve(address))?;
@@ -112,7 +147,7 @@ fn follow(context: &Context, args: &BackupArgs, place: &BackupPlace) -> Result {
             print(context, &progress);
         },
     };
-    Ok(backup.follow_chain(place)?)
+    Ok(backup.follow_chain(place, &plain_urls(context)?)?)
 }
 
 fn print(context: &Context, progress: &BackupProgress<'_>) {
