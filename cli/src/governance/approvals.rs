@@ -2,6 +2,9 @@
 //!
 //! Each validator approves with its own transaction, and the change is made when the approvals
 //! exceed 2/3 of the voting power. A node's folder has one key. A testnet has all, so all approve.
+//!
+//! If a validator that leaves is also a member, the same transaction approves its removal from the
+//! members. Both changes then get their quorum in one block.
 
 use super::changes::{Change, ChangeState, Progress};
 use crate::{
@@ -18,7 +21,7 @@ use client::{
     api::{self, TransactionAnswer, TransactionFacts},
     paths,
 };
-use ledger::{hash::Address, keys::SecretKey, units::Height};
+use ledger::{hash::Address, keys::SecretKey, transaction::Operation, units::Height};
 use serde::Serialize;
 use std::time::{Duration, Instant};
 
@@ -37,6 +40,9 @@ pub struct WithApproval<T> {
     pub facts: TransactionFacts,
     /// `None` if the node has not shown the state after the block.
     pub approval: Option<Progress>,
+    /// The removal of the leaving validator's key from the members.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub member_removal: Option<Progress>,
 }
 
 /// A change, and the state against which it was checked.
@@ -49,6 +55,30 @@ pub struct Approving<'a> {
 }
 
 impl Approving<'_> {
+    /// What `signer` approves after the validators `earlier`, which the state does not show yet.
+    /// A repeated or late approval of the removal would fail the whole transaction.
+    pub fn operations(&self, signer: Address, earlier: &[Address]) -> Vec<Operation> {
+        let is_needed = |removal: &Change| {
+            !self.state.approvers(removal).contains(&signer)
+                && !Progress::of(self.state, removal, earlier).quorum
+        };
+        let removal = self.state.member_removal(self.change).filter(is_needed);
+        let changes = std::iter::once(self.change).chain(&removal);
+        changes.map(Change::operation).collect()
+    }
+
+    /// How far the removal from the members is after the approvals of `signers`.
+    pub fn removal_progress(&self, signers: &[Address]) -> Option<Progress> {
+        let removal = self.state.member_removal(self.change)?;
+        Some(Progress::of(self.state, &removal, signers))
+    }
+
+    fn read_again(&self, client: &Client, height: Option<Height>) -> Result<ChangeState> {
+        let mut state = ChangeState::of(self.context, client, height)?;
+        state.keeps_member = self.state.keeps_member;
+        Ok(state)
+    }
+
     /// The keys in the folder that are validators and have not approved, as many as make a quorum.
     ///
     /// # Errors
@@ -79,7 +109,7 @@ impl Approving<'_> {
     fn already_approved(&self) -> Failure {
         let progress = Progress::of(self.state, self.change, &[]);
         let message = format!("this change is approved already by {}", progress.tally);
-        let command = self.change.command(&self.state.parameters);
+        let command = self.state.command(self.change);
         Failure::new(Exit::Refused, "already_approved", message)
             .help(format!("the other validators run `{command}`"))
     }
@@ -91,7 +121,8 @@ impl Approving<'_> {
             return Err(self.already_approved());
         }
         let sender = sender(self.client, self.context)?;
-        let answer = sender.send_explained(key, &[self.change.operation()], self.options);
+        let operations = self.operations(key.address(), &[]);
+        let answer = sender.send_explained(key, &operations, self.options);
         let answer = answer.map_err(|error| self.explain(error.into()))?;
         self.finish(answer, &[key.address()])
     }
@@ -107,7 +138,7 @@ impl Approving<'_> {
             if !matches!(&result, Err(failure) if failure.code == "not_a_validator") {
                 break;
             }
-            let state = &ChangeState::of(self.context, self.client, None)?;
+            let state = &self.read_again(self.client, None)?;
             result = Approving { state, ..*self }.by_local_keys();
         }
         result
@@ -117,14 +148,15 @@ impl Approving<'_> {
         let sender = sender(self.client, self.context)?;
         let (mut last, mut skipped) = (None, None);
         let keys = self.local_keys()?;
-        for key in &keys {
-            match sender.send_explained(key, &[self.change.operation()], self.options) {
+        let addresses: Vec<Address> = keys.iter().map(SecretKey::address).collect();
+        for (sent, key) in keys.iter().enumerate() {
+            let operations = self.operations(key.address(), &addresses[..sent]);
+            match sender.send_explained(key, &operations, self.options) {
                 Ok(answer) => last = Some(answer),
                 Err(error) if error.code == "already_approved" => skipped = Some(error),
                 Err(error) => return Err(self.explain(error.into())),
             }
         }
-        let addresses: Vec<Address> = keys.iter().map(SecretKey::address).collect();
         let expected = Progress::of(self.state, self.change, &addresses);
         if let Some(command) = expected.command {
             let tally = expected.tally;
@@ -157,13 +189,19 @@ impl Approving<'_> {
         signers: &[Address],
     ) -> Result<WithApproval<Explained<TransactionAnswer>>> {
         let expected = Progress::of(self.state, self.change, signers);
+        let mut member_removal = self.removal_progress(signers);
         let mut is_cut_off = false;
         let approval = match answer.height {
             None => Some(expected),
             // The approval is committed, so a failed request is no reason to report a failure.
             Some(height) => {
                 let client = self.client.clone().with_min_height(Some(height));
-                let after = ChangeState::of(self.context, &client, Some(height)).ok();
+                let after = self.read_again(&client, Some(height)).ok();
+                if let Some(after) = &after
+                    && let Some(removal) = self.state.member_removal(self.change)
+                {
+                    member_removal = member_removal.map(|sent| sent.confirmed(&removal, after));
+                }
                 is_cut_off = after
                     .as_ref()
                     .is_some_and(|after| shuts_out(after, &client));
@@ -171,11 +209,16 @@ impl Approving<'_> {
             }
         };
         let from = approval.as_ref().and_then(|a| a.applies_from_height);
-        let facts = TransactionFacts::of_user(&[self.change.operation()], None, None);
+        let operations = match signers.split_last() {
+            Some((last, earlier)) => self.operations(*last, earlier),
+            None => vec![self.change.operation()],
+        };
+        let facts = TransactionFacts::of_user(&operations, None, None);
         let result = WithApproval {
             answer,
             facts,
             approval,
+            member_removal,
         };
         if let (Some(height), Change::Validator(_), Some(_)) =
             (from, self.change, self.options.wait)
@@ -208,6 +251,12 @@ impl WithApproval<Explained<TransactionAnswer>> {
             (Some(approval), None) => lines.extend(approval.pairs("then approved by")),
             (None, _) => lines.push(("approved by", "see `tintype query changes`".into())),
         }
+        let is_open = self.approval.as_ref().is_some_and(|main| !main.quorum);
+        lines.extend(
+            self.member_removal
+                .iter()
+                .flat_map(|removal| removal.second_pairs(is_open)),
+        );
         fields(&lines)
     }
 }

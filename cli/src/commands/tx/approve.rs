@@ -5,6 +5,7 @@ use super::{
     TxArgs, TxCommand,
     closing::{Closing, check_closing},
     still_admitted,
+    validator::MembershipArgs,
 };
 use crate::{
     failure::{Exit, Failure, Result},
@@ -31,8 +32,10 @@ use client::{
     api::{Extended, TransactionFacts},
 };
 use ledger::{
-    keys::SecretKey, members::NetworkChange, state::entries::APPROVAL_BLOCKS,
-    transaction::SignedTransaction,
+    keys::SecretKey,
+    members::NetworkChange,
+    state::entries::APPROVAL_BLOCKS,
+    transaction::{Operation, SignedTransaction},
 };
 
 /// Approves with the key `named`, or else with that of the node's folder, or those of the testnet.
@@ -45,17 +48,26 @@ pub fn run(context: &Context, args: &TxArgs, named: Option<SecretKey>) -> Result
     let key = named.map_or_else(|| local.own_key(), |key| Ok(Some(key)))?;
     if args.last_valid.is_some() {
         let mut typed = TypedIdentities::new(&local);
-        let operation = change(context, args, None, &mut typed)?.operation();
+        let change = change(context, args, None, &mut typed)?;
+        let mut operations = vec![change.operation()];
+        operations.extend(member_removal(&change).filter(|_| membership(args).remove_member));
         let key = key.ok_or_else(signed::which_key)?;
-        return signed::sign_offline(context, args, &key, vec![operation], &typed);
+        return signed::sign_offline(context, args, &key, operations, &typed);
     }
     let (options, deadline) = (args.options(), deadline_of(args.options()));
     let client = context.current_client()?.with_deadline(Some(deadline));
-    let state = &latest_state(context, &client)?;
+    let state = &latest_state(context, args, &client)?;
     let mut typed = TypedIdentities::new(&state.names);
-    let change = &change(context, args, Some(state), &mut typed)?;
-    state.check_protocol(change)?;
-    check_not_made(state, change)?;
+    let meant = &change_to_make(context, args, state, &mut typed)?;
+    // An earlier approval of this validator may have left the membership out.
+    let has_approved = |change: &Change| {
+        let approvers = state.approvers(change);
+        key.as_ref()
+            .is_some_and(|key| approvers.contains(&key.address()))
+    };
+    let rest = state.member_removal(meant);
+    let rest = rest.filter(|removal| has_approved(meant) && !has_approved(removal));
+    let change = rest.as_ref().unwrap_or(meant);
     let is_stranger = |key: &SecretKey| state.latest().get(&key.address()).is_none();
     let has_vote = |key: &SecretKey| state.voters().get(&key.address()).is_some();
     if !is_named
@@ -72,7 +84,7 @@ pub fn run(context: &Context, args: &TxArgs, named: Option<SecretKey>) -> Result
         consent: args.consent(args.force),
     };
     let closing = check_network((context, &client), state, change, args.force)?;
-    let admitted = still_admitted::check(context, &client, state, change);
+    let admitted = still_admitted::check(context, &client, state, meant);
     review.run(&[change.operation()])?;
     let approving = Approving {
         context,
@@ -95,6 +107,44 @@ pub fn run(context: &Context, args: &TxArgs, named: Option<SecretKey>) -> Result
     let document = Extended::new(Extended::new(&result, closing), admitted);
     context.out.result(&document, || result.text());
     Ok(())
+}
+
+fn membership(args: &TxArgs) -> MembershipArgs {
+    match &args.command {
+        TxCommand::Validator(command) => command.membership(),
+        TxCommand::Send { keep_member, .. } => MembershipArgs {
+            keep_member: *keep_member,
+            remove_member: false,
+        },
+        _ => MembershipArgs::default(),
+    }
+}
+
+/// The approval that takes the key of a leaving validator out of the members, if it is one.
+pub fn member_removal(change: &Change) -> Option<Operation> {
+    Some(Change::remove_member(change.leaving()?).operation())
+}
+
+/// The change that the arguments mean. If its validator has left and is still a member, the removal
+/// of that member, so that a repeated command finishes the job.
+fn change_to_make(
+    context: &Context,
+    args: &TxArgs,
+    state: &ChangeState,
+    typed: &mut TypedIdentities<'_>,
+) -> Result<Change> {
+    let meant = change(context, args, Some(state), typed).and_then(|change| {
+        state.check_protocol(&change)?;
+        check_not_made(state, &change).map(|()| change)
+    });
+    if let (Err(failure), TxCommand::Validator(command)) = (&meant, &args.command)
+        && failure.code == "nothing_to_change"
+        && !state.keeps_member
+        && let Some(key) = command.former_member(state, typed)
+    {
+        return Ok(Change::remove_member(key));
+    }
+    meant
 }
 
 /// Checks a change that can cut nodes off, or let anybody in.
@@ -128,11 +178,15 @@ fn refuse_free_storage(state: &ChangeState) -> Result {
 }
 
 /// The answers of another chain do not verify, and the sender says why.
-fn latest_state(context: &Context, client: &Client) -> Result<ChangeState> {
-    ChangeState::of(context, client, None).map_err(|failure| match sender(client, context) {
-        Err(other) if other.code == "wrong_chain" => other,
-        _ => failure,
-    })
+fn latest_state(context: &Context, args: &TxArgs, client: &Client) -> Result<ChangeState> {
+    let mut state = ChangeState::of(context, client, None).map_err(|failure| {
+        match sender(client, context) {
+            Err(other) if other.code == "wrong_chain" => other,
+            _ => failure,
+        }
+    })?;
+    state.keeps_member = membership(args).keep_member;
+    Ok(state)
 }
 
 /// The change that the arguments mean. There is no state without a node.
@@ -169,20 +223,29 @@ fn dry_run(approving: &Approving<'_>, keys: &[SecretKey]) -> Result {
     } = *approving;
     let first = keys.first().ok_or_else(|| no_validator_key(context))?;
     let sender = sender(approving.client, context)?;
-    let answer = sender.dry_run_explained(first, &[change.operation()], approving.options)?;
+    let operations = approving.operations(first.address(), &[]);
+    let answer = sender.dry_run_explained(first, &operations, approving.options)?;
     let is_refused = answer.code.is_some();
     let signers = keys.iter().filter(|_| !is_refused).map(SecretKey::address);
-    let progress = Progress::of(approving.state, change, &Vec::from_iter(signers));
+    let signers = Vec::from_iter(signers);
+    let progress = Progress::of(approving.state, change, &signers);
+    let member_removal = approving.removal_progress(&signers);
     let mut lines = vec![("status", dry_run_status(&answer, &Names::of_chain(context)))];
     lines.extend(progress.pairs("then approved by"));
+    lines.extend(
+        member_removal
+            .iter()
+            .flat_map(|removal| removal.second_pairs(!progress.quorum)),
+    );
     let approval = Some(progress);
-    let mut facts = TransactionFacts::of_user(&[change.operation()], None, None);
+    let mut facts = TransactionFacts::of_user(&operations, None, None);
     facts.failure.clone_from(&answer.code);
     context.out.result(
         &WithApproval {
             answer,
             facts,
             approval,
+            member_removal,
         },
         || fields(&lines),
     );
@@ -207,11 +270,14 @@ fn sign(approving: &Approving<'_>, keys: &[SecretKey]) -> Result {
         valid_for: approving.options.valid_for.or(Some(APPROVAL_BLOCKS)),
         ..approving.options
     };
-    let signed = sender(approving.client, context)?.sign(key, &[change.operation()], options)?;
+    let operations = approving.operations(key.address(), &[]);
+    let signed = sender(approving.client, context)?.sign(key, &operations, options)?;
     let progress = Progress::of(approving.state, change, &[key.address()]);
-    context
-        .out
-        .note(fields(&progress.pairs("then approved by")).trim_end());
+    let mut lines = progress.pairs("then approved by");
+    if let Some(removal) = approving.removal_progress(&[key.address()]) {
+        lines.extend(removal.second_pairs(!progress.quorum));
+    }
+    context.out.note(fields(&lines).trim_end());
     signed::print(context, &signed);
     Ok(())
 }
@@ -224,7 +290,10 @@ pub fn send_signed(
     change: &Change,
     signed: &SignedTransaction,
 ) -> Result {
-    let state = &latest_state(context, client)?;
+    let mut state = latest_state(context, args, client)?;
+    let has_removal = signed.transaction.own_operations().len() > 1;
+    state.keeps_member &= !has_removal;
+    let state = &state;
     state.check_protocol(change)?;
     check_network((context, client), state, change, args.force)?;
     let admitted = still_admitted::check(context, client, state, change);
@@ -236,6 +305,12 @@ pub fn send_signed(
         change,
         options: args.options(),
     };
+    let is_new = !state.approvers(change).contains(&signer) && state.is_possible(change);
+    if is_new && !has_removal && approving.operations(signer, &[]).len() > 1 {
+        let message = "the old key is a member, and this approval would leave it one";
+        return Err(Failure::new(Exit::Refused, "still_member", message)
+            .help("sign again with --remove-member, or send this one with --keep-member"));
+    }
     let answer = sender(client, context)?.send_signed_explained(signed, args.options().wait);
     let answer = answer.map_err(|error| approving.explain(error.into()))?;
     let result = approving.finish(answer, &[signer])?;

@@ -83,6 +83,9 @@ pub enum TxCommand {
     Send {
         /// File with the signed transaction, or `-` for standard input
         file: PathBuf,
+        /// Send the approval of a validator's removal or replacement although it leaves the old key a member
+        #[arg(long)]
+        keep_member: bool,
     },
     /// Create a space, or change who can write in it
     #[command(subcommand)]

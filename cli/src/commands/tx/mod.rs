@@ -41,7 +41,7 @@ pub fn run(context: &Context, args: &TxArgs) -> Result {
     let names = args.names(context);
     check_reference(args)?;
     match &args.command {
-        TxCommand::Send { file } => return send_signed(context, args, &names, file),
+        TxCommand::Send { file, .. } => return send_signed(context, args, &names, file),
         TxCommand::Upgrade { version } => {
             return upgrade::run(context, args, *version, approver(context, args, &names)?);
         }
@@ -115,8 +115,9 @@ fn send_signed(context: &Context, args: &TxArgs, names: &Names, file: &Path) -> 
     let typed = TypedIdentities::new(names);
     let submission = Submission::new(context, args, args.force, &typed);
     let (client, findings) = submission.review(&transaction.operations)?;
-    if let [only] = transaction.own_operations()
-        && let Some(change) = Change::of(only)
+    if let [first, rest @ ..] = transaction.own_operations()
+        && let Some(change) = Change::of(first)
+        && (rest.is_empty() || rest == approve::member_removal(&change).as_slice())
     {
         return approve::send_signed(context, args, (&client, &findings), &change, &signed);
     }

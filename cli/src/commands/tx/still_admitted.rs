@@ -30,8 +30,7 @@ pub fn check(
     let (out, place) = (context.out, NodePlace::Folder(NodeDir::new(&context.dir)));
     let leaving = match change {
         _ if !state.members.private => None,
-        Change::Validator(change) if change.power.0 == 0 => Some(change.public_key),
-        Change::Validator(change) => change.replaces,
+        Change::Validator(_) if !state.keeps_member => change.leaving(),
         Change::Network(NetworkChange::RemoveMember(key)) => {
             if state.latest().get(&key.address()).is_some() {
                 out.note(&format!(
@@ -47,7 +46,8 @@ pub fn check(
     let Some(leaving) = leaving else {
         return StillAdmitted::default();
     };
-    // The node of a signer has a key of its own.
+    // The node of a signer has a key of its own. It is not removed unasked: it may be about to
+    // serve the new key, and only this node's word says whose it is.
     let nodes = client
         .get::<api::Nodes>(api::paths::NODES)
         .unwrap_or_default()
@@ -58,11 +58,11 @@ pub fn check(
     };
     let (name, mut remedies) = (state.names.show_key(&leaving), Vec::new());
     for &key in &state.members.keys {
-        if key == leaving || is_its_node(key) {
+        if key != leaving && is_its_node(key) {
             let remedy = Remedy::with_key(RemedyKind::RemoveMember, key);
             let advice = place.advice(&name, remedy);
             out.note(&format!(
-                "warning: the old node of {name} is still a member. {}. Each validator adds the \
+                "warning: the node that has used the signer of {name} is still a member. {}. Each validator adds the \
                  --dir, --node and --from of its approval",
                 advice.lines().join("; ")
             ));

@@ -14,7 +14,7 @@ use crate::{
     names::typed::TypedIdentities,
     output::Output,
 };
-use clap::Subcommand;
+use clap::{Args, Subcommand};
 use ledger::{
     hash::Address,
     keys::PublicKey,
@@ -41,12 +41,14 @@ Examples:
         #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
         power: Option<u64>,
     },
-    /// Remove a validator
+    /// Remove a validator, and its key from the members
     Remove {
         /// Name, address or public key
         validator: String,
+        #[command(flatten)]
+        membership: MembershipArgs,
     },
-    /// Replace a validator or its key, in one step
+    /// Replace a validator or its key in one step, and remove the old key from the members
     #[command(after_help = "\
 Examples:
   tintype tx validator replace bern ttpub1...                # a new key for bern
@@ -63,10 +65,55 @@ Examples:
         /// Voting power [default: that of the old one]
         #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
         power: Option<u64>,
+        #[command(flatten)]
+        membership: MembershipArgs,
     },
 }
 
+#[derive(Clone, Copy, Debug, Default, Args)]
+pub struct MembershipArgs {
+    /// If the old key is a member, let it stay one, so that it can still read a private chain
+    #[arg(long, overrides_with = "remove_member")]
+    pub keep_member: bool,
+    /// Also approve the removal of the old key from the members. This is the default, but a command without a node cannot see who is a member
+    #[arg(long)]
+    pub remove_member: bool,
+}
+
 impl ValidatorCommand {
+    pub fn membership(&self) -> MembershipArgs {
+        match self {
+            Self::Remove { membership, .. } | Self::Replace { membership, .. } => *membership,
+            Self::Add { .. } => MembershipArgs::default(),
+        }
+    }
+
+    /// The member that the arguments name as the validator to leave, if it has left already.
+    pub fn former_member(
+        &self,
+        state: &ChangeState,
+        typed: &TypedIdentities<'_>,
+    ) -> Option<PublicKey> {
+        let (Self::Remove { validator: old, .. } | Self::Replace { old, .. }) = self else {
+            return None;
+        };
+        let given = typed.names.member_key(old);
+        let given = given.or_else(|| typed.names.public_key(old).ok());
+        let is_meant = |key: &PublicKey| {
+            let (address, removal) = (key.address(), Change::remove_member(*key));
+            let name = state.validator_names.get(&address);
+            // The name of a follower, typed by mistake, must not cut that follower off.
+            let was_validator = name.is_some()
+                || state.sets.current.get(&address).is_some()
+                || !state.approvers(&removal).is_empty();
+            let is_named = given == Some(*key)
+                || name == Some(old)
+                || matches!(Identity::parse(old), Ok(Identity::Address(typed)) if typed == address.0);
+            was_validator && is_named && state.latest().get(&address).is_none()
+        };
+        state.members.keys.iter().copied().find(is_meant)
+    }
+
     /// The change that the arguments mean on this chain. Warns of open changes that it rivals.
     pub fn change(
         &self,
@@ -75,7 +122,7 @@ impl ValidatorCommand {
         out: Output,
     ) -> Result<ValidatorChange> {
         let (mut change, default_name) = match self {
-            Self::Remove { validator } => {
+            Self::Remove { validator, .. } => {
                 let key = present_key(validator, state, typed)?;
                 return Ok(ValidatorChange::of_power(key, Power(0)));
             }
@@ -98,6 +145,7 @@ impl ValidatorCommand {
                 new_key,
                 name,
                 power,
+                ..
             } => {
                 let old = present_key(old, state, typed)?;
                 let public_key = future_key(new_key, state, typed)?;
@@ -118,7 +166,7 @@ impl ValidatorCommand {
         }
         check_name(&change, state)?;
         for rival in rivals.into_iter().filter(|rival| *rival != change) {
-            let command = Change::Validator(rival).command(&state.parameters);
+            let command = state.command(&Change::Validator(rival));
             out.note(&format!(
                 "warning: approvals of another change for this key do not count for this one: {command}"
             ));
@@ -137,7 +185,7 @@ impl ValidatorCommand {
             _ => Err(incomplete()),
         };
         let (new, name, power, old) = match self {
-            Self::Remove { validator } => (validator, &None, &Some(0), None),
+            Self::Remove { validator, .. } => (validator, &None, &Some(0), None),
             Self::Add {
                 validator,
                 name,
@@ -148,6 +196,7 @@ impl ValidatorCommand {
                 new_key,
                 name,
                 power,
+                ..
             } => (new_key, name, power, Some(key(old)?)),
         };
         Ok(ValidatorChange {

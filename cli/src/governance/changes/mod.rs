@@ -9,7 +9,7 @@ pub use state::{ChangeState, OpenChange, validator_names, validator_sets};
 
 use crate::{names::Names, text::operation::describe};
 use ledger::{
-    fees::Fees, genesis::Parameters, meaning::Meaning, members::NetworkChange,
+    fees::Fees, genesis::Parameters, keys::PublicKey, meaning::Meaning, members::NetworkChange,
     transaction::Operation, validator_change::ValidatorChange,
 };
 use serde_json::{Map, Value, json};
@@ -47,6 +47,19 @@ impl Change {
             Self::Network(change) => Meaning::ApproveNetwork(*change).operation(),
             Self::Parameters(parameters) => Meaning::ApproveParameters(parameters).operation(),
         }
+    }
+
+    /// The key that this change takes out of the validators.
+    pub const fn leaving(&self) -> Option<PublicKey> {
+        match self {
+            Self::Validator(change) if change.power.0 == 0 => Some(change.public_key),
+            Self::Validator(change) => change.replaces,
+            _ => None,
+        }
+    }
+
+    pub const fn remove_member(key: PublicKey) -> Self {
+        Self::Network(NetworkChange::RemoveMember(key))
     }
 
     /// The change in words, such as `remove the validator bern`.

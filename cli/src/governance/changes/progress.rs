@@ -55,7 +55,7 @@ impl Progress {
             total_power: voters.total(),
             quorum,
             applies_from_height: None,
-            command: (is_possible && !quorum).then(|| change.command(&state.parameters)),
+            command: (is_possible && !quorum).then(|| state.command(change)),
             description: change.describe(&state.parameters, &state.names),
             tally: quorum_text(power, &state.names.list(&approvers), &all),
             delay: match change {
@@ -99,6 +99,15 @@ impl Progress {
             ("applies", applies.unwrap_or_else(|| self.delay.into())),
         ];
         pairs.extend(self.command.clone().map(|line| ("others run", line)));
+        pairs
+    }
+
+    /// The lines for a change that is approved along with another. While that one `is_open`, its
+    /// command approves both.
+    pub fn second_pairs(&self, is_open: bool) -> Vec<(&'static str, String)> {
+        let mut pairs = vec![("also", format!("{}: {}", self.description, self.tally))];
+        let command = self.command.clone().filter(|_| !is_open);
+        pairs.extend(command.map(|line| ("others run", line)));
         pairs
     }
 }

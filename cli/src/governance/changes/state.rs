@@ -48,6 +48,8 @@ pub struct ChangeState {
     /// Those, and then the names in the folder.
     pub names: Names,
     pub open: Vec<OpenChange>,
+    /// Whether the user lets a validator that leaves stay a member. It is no part of the chain.
+    pub keeps_member: bool,
 }
 
 /// A change with the approvals that count for the next block. There is at least one.
@@ -113,6 +115,7 @@ impl ChangeState {
                 .with_validators(validator_names.clone()),
             validator_names,
             open: Vec::new(),
+            keeps_member: false,
             proof: proof.clone(),
         };
         for (key, approvals) in get_entries(checker, client, proof, Key::approvals_subtree())? {
@@ -216,6 +219,24 @@ impl ChangeState {
             && change
                 .replaces
                 .is_none_or(|old| set.get(&old.address()).is_none())
+    }
+
+    /// The second change that a validator's removal or replacement needs, if its key is a member.
+    /// The list of an open chain counts too, since it applies as soon as the chain is closed.
+    pub fn member_removal(&self, change: &Change) -> Option<Change> {
+        let key = change.leaving().filter(|_| !self.keeps_member)?;
+        (self.members.keys.contains(&key)).then(|| Change::remove_member(key))
+    }
+
+    /// Like [`Change::command`], with what becomes of a membership. Offline, nothing else shows it.
+    pub fn command(&self, change: &Change) -> String {
+        let is_member = |key| self.members.keys.contains(&key);
+        let option = match (change.leaving().is_some_and(is_member), self.keeps_member) {
+            (false, _) => "",
+            (true, false) => " --remove-member",
+            (true, true) => " --keep-member",
+        };
+        change.command(&self.parameters) + option
     }
 
     /// Whether more approvals can still make this change.
