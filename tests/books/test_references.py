@@ -103,6 +103,7 @@ class Lifetime(Books):
         self.assert_has(program("tx key replace new --reference KEY"), repeated=True)
         program(f"snapshot export {program('snapshot take')['height']} state.tintype")
         ports = f"--base-port {program.reserve_ports()}"
+        program("testnet down")
         program(f"restore state.tintype --dir next --validators 1 --genesis testnet/genesis.json {ports}")
         again = program(f"tx transfer {self.address_of('alice')} {pay} --key testnet/keys/new --dir next")
         self.assertEqual((place(again), self.balances("--dir next")[to]), (place(first), 5))

@@ -26,6 +26,7 @@ OF_A_NODE = tuple(f"*/{store}/*" for store in ("index", "history", "wal", "ledge
 # SQLite takes an empty file as a new one.
 MAY_BE_EMPTY = ("*.db",)
 GENESIS = "--genesis testnet/genesis.json"
+LOST = "lost.tintype --genesis stopped/net/genesis.json"
 NODE, NET = "--dir disk/node", "--dir disk/net"
 
 
@@ -61,13 +62,11 @@ CASES = {
     "man": Case("man disk/man", 4, ("man/*",)),
     "mirror": Case(f"mirror disk/new.db --once --from state.tintype {GENESIS}", 5, ("new.db*",)),
     "restore_member": Case(
-        f"restore state.tintype --dir disk/new --label again --key disk/node/key --validator a={{key}} {GENESIS}",
+        f"restore {LOST} --dir disk/new --label again --key disk/node/key --validator a={{key}}",
         8,
         ("new/*", "node/replaced"),
     ),
-    "restore_testnet": Case(
-        f"restore state.tintype {NET} --validators 1 --base-port {{port}} {GENESIS}", 4, ("net/*",)
-    ),
+    "restore_testnet": Case(f"restore {LOST} {NET} --validators 1 --base-port {{port}}", 4, ("net/*",)),
     "testnet_create": Case(f"testnet --detach {NET} --validators 1 --base-port {{port}}", 5, ("net/*",)),
     "testnet_save": Case(f"testnet save new {NET}", 5, ("net/node0/*",), "stopped"),
     "testnet_load": Case(f"testnet load old {NET}", 5, ("net/node0/*", "net/unfinished-load"), "stopped"),
@@ -152,7 +151,8 @@ class FullDisk(unittest.TestCase):
         for name in "ab":
             program(f"init --dir small/{name}")
         program.start_testnet("--validators 1 --dir stopped/net")
-        for line in ("testnet down", "testnet save old", "keys add later"):
+        export = f"snapshot export {program('snapshot take --dir stopped/net')['height']} lost.tintype"
+        for line in (export, "testnet down", "testnet save old", "keys add later"):
             program(f"{line} --dir stopped/net")
 
     def setUp(self):

@@ -12,9 +12,7 @@ class OnHosts(Scene):
 
     @classmethod
     def prepare(cls):
-        net = cls.net = Network(
-            cls.program, {"a": 50, "b": 50} | dict.fromkeys(LEAVING, 1)
-        )
+        net = cls.net = Network(cls.program, {"a": 50, "b": 50} | dict.fromkeys(LEAVING, 1))
         net.start("a", "b")
         cls.keys = {name: net.keys[name].public_key_bech32 for name in LEAVING}
         for key in cls.keys.values():
@@ -22,10 +20,7 @@ class OnHosts(Scene):
                 cls.program(f"tx member add {key} --dir {node}")
 
     def is_member(self, name):
-        return (
-            self.net.keys[name].public_key
-            in self.program("query members --dir b")["members"]
-        )
+        return self.net.keys[name].public_key in self.program("query members --dir b")["members"]
 
     def follow(self, command, options):
         return self.program(f"{command.removeprefix('tintype ')} {options}")
@@ -39,24 +34,12 @@ class OnHosts(Scene):
         tried = self.program(f"{line} --dry-run")
         self.assert_has(tried["member_removal"], approved_by=["a"], quorum=False)
         command = self.send(self.program(f"{line} --sign-only"))["approval"]["command"]
-        self.assertIn(
-            command,
-            [
-                change["command"]
-                for change in self.program("query changes --dir b")["changes"]
-            ],
-        )
-        nonce = self.program(f"query account {self.net.keys['b'].address} --dir b")[
-            "nonce"
-        ]
+        self.assertIn(command, [change["command"] for change in self.program("query changes --dir b")["changes"]])
+        nonce = self.program(f"query account {self.net.keys['b'].address} --dir b")["nonce"]
         offline = f"--dir b --sign-only --nonce {nonce} --last-valid 50000"
-        refused = self.send(
-            self.follow(command.replace(" --remove-member", ""), offline), 3
-        )
+        refused = self.send(self.follow(command.replace(" --remove-member", ""), offline), 3)
         self.assertEqual(refused["error"]["code"], "still_member")
-        self.assert_has(
-            self.send(self.follow(command, offline))["member_removal"], quorum=True
-        )
+        self.assert_has(self.send(self.follow(command, offline))["member_removal"], quorum=True)
         self.assertFalse(self.is_member("signed"))
 
     def test_a_repeated_command_approves_what_is_left(self):
@@ -70,9 +53,7 @@ class OnHosts(Scene):
         self.assert_fails(f"{line} --dir a", 3, "nothing_to_change")
 
     def test_a_removed_validator_stays_a_member_only_on_request(self):
-        command = self.program("tx validator remove kept --keep-member --dir a")[
-            "approval"
-        ]["command"]
+        command = self.program("tx validator remove kept --keep-member --dir a")["approval"]["command"]
         self.follow(command, "--dir b")
         self.assertTrue(self.is_member("kept"))
         for node in "ab":
@@ -87,10 +68,7 @@ class InATestnet(Scene):
         program("testnet add leaked --validator")
         program("testnet add fresh")
         old = program("keys show leaked")["public_key"]
-        self.assertIn(
-            b"is a validator",
-            program.execute("tx member remove leaked --dry-run").stderr,
-        )
+        self.assertIn(b"is a validator", program.execute("tx member remove leaked --dry-run").stderr)
         self.assert_fails("tx validator remove fresh", 3, "nothing_to_change")
         replaced = program("tx validator replace leaked fresh")
         self.assert_has(replaced["member_removal"], quorum=True)

@@ -97,7 +97,9 @@ class LargerThanMemory(Scene):
 
     def test_commands_restore_verify_and_mirror(self):
         self.program(f"snapshot export {self.second} archive {BUDGET}")
+        self.program("testnet down")
         self.restore(f"archive {BUDGET}", "restored")
+        self.program("testnet --detach")
         self.assertEqual(self.query("record generated key149", "restored")["value"], "value149")
         self.assert_within_budget("restored/node0")
         self.assert_has(self.program(f"verify ledger node0 {BUDGET}"), ok=True)

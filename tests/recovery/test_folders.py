@@ -95,11 +95,12 @@ class LostQuorum(Scene):
         self.damage_copy(LOG, self.committed[4])
         self.assert_same_state(*(f"{folder} b --to-height {self.last}" for folder in ("damaged", "a")))
         self.assert_same_state(*(f"{folder} --to-height {self.heights[3]}" for folder in ("damaged", "a")))
-        self.assert_fails("restore damaged --dry-run", 4, "incomplete")
+        self.assert_refuses_loss("restore damaged --dry-run")
 
     def test_damage_before_the_snapshot_loses_no_state(self):
         self.damage_copy(LOG, self.committed[0])
-        report = self.rehearse("damaged")
+        self.assert_refuses_loss("restore damaged --dry-run")
+        report = self.rehearse("damaged --allow-incomplete")
         self.assertGreaterEqual(report["known_until"], self.heights[-1], report["gaps"])
         self.assertEqual(applied(report), applied(self.rehearse("a")))
         self.assert_has(report, complete=False)
@@ -115,7 +116,7 @@ class LostQuorum(Scene):
         report = self.rehearse(f"voter --to-height {block['height']}")
         self.assert_has(report["continues"], height=block["height"], root=block["state_root"])
         shutil.rmtree(self.program.folder / "voter/wal")
-        self.assert_has(self.rehearse("voter")["continues"], height=block["height"] - 1)
+        self.assert_has(self.rehearse("voter --allow-incomplete")["continues"], height=block["height"] - 1)
 
     def test_unfinished_writes_are_no_damage(self):
         folder = self.copy("a", "torn")

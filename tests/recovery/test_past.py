@@ -105,7 +105,9 @@ class Chains(Scene):
         node = "b"
         for successor, options in (("second", ""), ("third", "--keep 100")):
             place = self.back_up(node, options)
+            self.net.stop(node)
             report = self.continue_in(successor, f"{place} --genesis {node}/genesis.json --require-complete")
+            self.net.start(node)
             self.addCleanup(self.net.kill, successor)
             self.assert_has(report, past_blocks=report["known_until"])
             node = successor
@@ -116,12 +118,14 @@ class Chains(Scene):
         self.program(f"backup verify {place}", 4)
 
     def test_a_hole_is_incomplete_until_a_source_fills_it(self):
-        self.assert_warns_incomplete("restore early archive --dry-run --dir unused")
-        self.assertRegex(" ".join(self.continue_in("holed", "early archive")["gaps"]), rf"\d+ to {self.snapshot},")
+        self.assert_refuses_loss("restore early archive --dry-run --dir unused")
+        report = self.continue_in("holed", "early archive --allow-incomplete")
+        self.assertRegex(" ".join(report["gaps"]), rf"\d+ to {self.snapshot},")
         self.addCleanup(self.net.kill, "holed")
         place = self.back_up("holed")
-        self.assert_has(self.program(f"backup verify {place}"), blocks_from=1, complete=False)
-        self.assert_fails(f"restore {place} --dry-run --require-complete", 4, "incomplete")
+        self.assert_refuses_loss(f"backup verify {place}")
+        self.assert_has(self.program(f"backup verify {place} --allow-incomplete"), blocks_from=1, complete=False)
+        self.assert_fails(f"restore {place} --dry-run", 4, "incomplete")
         report = self.rehearse(f"{place} --past a --require-complete")
         self.assert_has(report, past_blocks=report["known_until"])
 

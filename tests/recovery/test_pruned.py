@@ -70,10 +70,11 @@ class Pruned(Scene):
         self.assertTrue(all(gap in verified["gaps"] for gap in self.gaps), verified)
         self.assertEqual(verified["from"], verified["gaps"][-1]["to"])
         lacking = "lacks blocks {from} to {to}".format_map(self.gaps[0])
-        for options in ("--require-complete", f"--to-height {self.gaps[0]['from']}"):
+        for options in ("", f"--to-height {self.gaps[0]['from']}"):
             error = self.program(f"restore {source} {options} --dry-run", 4)["error"]
             self.assertIn(lacking, error["message"])
-        self.assert_has(self.restore(source, "new"), known_until=verified["to"], complete=False)
+        report = self.restore(f"{source} --allow-incomplete", "new")
+        self.assert_has(report, known_until=verified["to"], complete=False)
         self.assertEqual(self.paid("new"), len(self.payments))
 
     def test_a_gap_ends_when_all_before_it_is_deleted(self):

@@ -62,7 +62,7 @@ class LastVotes(Scene):
         for number, part in enumerate(("wal", "wal/promises", "ledger")):
             with self.subTest(part):
                 (self.copy("cut", f"denied{number}") / part).chmod(0)
-                self.assert_warns_incomplete(f"restore denied{number} --dry-run")
+                self.assert_refuses_loss(f"restore denied{number} --dry-run")
                 self.assertTrue(self.assert_whole(f"denied{number} voter"))
         (self.copy("cut", "waiting") / "accepted").chmod(0)
         self.assert_warns_incomplete("restore waiting --dry-run")
@@ -76,19 +76,19 @@ class LastVotes(Scene):
     def test_votes_that_are_cut_off_or_on_a_missing_volume_are_reported(self):
         wal = self.copy("cut", "short") / "wal"
         (wal / "promises").write_bytes((wal / "promises").read_bytes().split(self.early.encoded)[0])
-        self.assert_warns_incomplete("restore short --dry-run")
+        self.assert_refuses_loss("restore short --dry-run")
         (wal / "promises").unlink()
-        self.assert_warns_incomplete("restore short --dry-run")
+        self.assert_refuses_loss("restore short --dry-run")
         shutil.rmtree(wal)
         wal.symlink_to("unmounted")
-        self.assert_warns_incomplete("restore short --dry-run")
+        self.assert_refuses_loss("restore short --dry-run")
 
     def test_the_votes_of_a_quorum_stand_in_for_those_of_another_node(self):
         net = self.network({"decider": 1, "follower": 0})
         self.program.reach("follower", net.commit("decider", net.sign("alice", PAY)))
         net.stop("decider", "follower")
         (self.program.folder / "follower/wal").chmod(0)
-        self.assert_warns_incomplete("restore follower --dry-run")
+        self.assert_refuses_loss("restore follower --dry-run")
         self.assertTrue(self.rehearse("follower decider --require-complete")["warnings"])
 
     def test_a_copy_of_a_volume_keeps_what_was_set_aside_in_it(self):

@@ -104,8 +104,9 @@ class Recorded(unittest.TestCase):
         program("init --dir testnet/imported --listen /ip4/127.0.0.1/tcp/0 --http 127.0.0.1:0")
         program.write("testnet/imported/genesis.json", program.read("testnet/genesis.json"))
         program(f"snapshot import {place} testnet/imported")
-        program.start_node("testnet/imported")
+        imported = program.start_node("testnet/imported")
         self.assert_contents(snapshot, "testnet/imported", only=("accounts", "space", "validators", "changes"))
+        stop(imported)
         nodes = f"--validators 1 --base-port {program.reserve_ports()}"
         restored = program(f"restore {place} --dir new {nodes} --genesis testnet/genesis.json")
         # From d95cb58 on, an archive has the blocks that decided its waiting transactions.

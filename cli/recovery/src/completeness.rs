@@ -1,4 +1,7 @@
 //! What an archive, a backup or some folders are known to lack.
+//!
+//! Committed data was final for somebody, so its loss fails a command by default. Pending
+//! transactions and the reports that list them were promised to nobody.
 
 use crate::{blocks::is_first_restored, gaps::BlockGap, supplement::Supplement};
 use ledger::{
@@ -19,11 +22,13 @@ pub struct Completeness {
     pub unknown: BTreeMap<TxIdPrefix, String>,
     /// The nodes that had not reported.
     pub missing: BTreeSet<Address>,
-    /// What cannot be read, and has no intact copy.
+    /// Pending transactions and votes that cannot be read, and have no intact copy.
     pub damage: Vec<String>,
+    /// Blocks that cannot be read and have no intact copy, and damage that may hide later ones.
+    pub lost: Vec<String>,
     /// The blocks that a backup has missed, unless another source has them all.
     pub missed: Vec<BlockGap>,
-    /// Other old blocks that no source has. A history that only begins late has no hole.
+    /// Other blocks that no source has. A history that only begins late has no hole.
     pub holes: Vec<String>,
 }
 
@@ -61,11 +66,18 @@ impl Completeness {
         self.unknown.remove(&id.into());
     }
 
+    /// A phrase for each loss of committed data.
+    pub fn losses(&self) -> Vec<String> {
+        let mut losses = self.lost.clone();
+        losses.extend(self.missed.iter().map(ToString::to_string));
+        losses.extend_from_slice(&self.holes);
+        losses
+    }
+
     /// A phrase for each thing that is lacking. `names` lists nodes for people.
     pub fn gaps(&self, names: impl Fn(&[Address]) -> String) -> Vec<String> {
-        let mut gaps = self.damage.clone();
-        gaps.extend(self.missed.iter().map(ToString::to_string));
-        gaps.extend_from_slice(&self.holes);
+        let mut gaps = self.losses();
+        gaps.extend_from_slice(&self.damage);
         if self.lacks_picture {
             gaps.push("it has no readable picture of the waiting transactions".into());
         }

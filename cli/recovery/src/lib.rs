@@ -68,7 +68,10 @@ pub mod waiting_outcome;
 pub mod walk;
 pub mod workspace;
 
+pub use sources::nodes_in;
+
 use ledger::{state::legacy::StoredGenesis, units::Height};
+use std::path::PathBuf;
 
 #[derive(Debug, Default)]
 pub struct RecoveryOptions {
@@ -78,6 +81,11 @@ pub struct RecoveryOptions {
     pub past: Vec<String>,
     /// Whether to leave out what waits. An archive then gives the state of its snapshot.
     pub drops_waiting: bool,
+    /// Whether to end before a block that the chain had and no source has, instead of failing.
+    /// [`completeness::Completeness`] then lists the loss.
+    pub allows_incomplete: bool,
+    /// Folders that are no sources, but may show that these lack committed transactions.
+    pub key_folders: Vec<PathBuf>,
     /// Whether an archive without a picture is an error.
     pub needs_picture: bool,
     /// Whether the user wants a new chain from `restore`, which can do without a picture.

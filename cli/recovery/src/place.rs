@@ -107,9 +107,7 @@ impl BackupPlace {
             Self::Folder(root) => objects.par_iter().try_for_each(|(name, bytes)| {
                 let path = root.join(name);
                 if let Some(folder) = path.parent().filter(|folder| !folder.is_dir()) {
-                    fs::create_dir_all(folder)
-                        .map_err(|e| io_error("cannot create", folder, &e))?;
-                    disk::fsync_dir(root).map_err(store_error)?;
+                    disk::create_dir(folder).map_err(store_error)?;
                 }
                 disk::write_atomic(&path, bytes).map_err(store_error)
             }),

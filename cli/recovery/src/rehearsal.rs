@@ -26,6 +26,7 @@ pub fn rehearse(name: &str, options: &RecoveryOptions) -> Result<(Height, Recove
     if let Some(why) = recovery
         .warnings
         .iter()
+        .chain(&recovery.completeness.lost)
         .chain(&recovery.completeness.damage)
         .next()
     {

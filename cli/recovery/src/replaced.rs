@@ -46,9 +46,6 @@ pub fn mark(
     let mut warnings = Vec::new();
     for (path, dir) in folders {
         let shown = path.display().to_string();
-        if dir.is_running() {
-            warnings.push(format!("stop the node in {shown}: it runs the old chain"));
-        }
         // A damaged disk is often mounted read-only, and that must not prevent the restore.
         match disk::write_atomic(&dir.replaced(), sentence.as_bytes()) {
             Ok(()) => report.replaced.push(shown),

@@ -1,8 +1,8 @@
 //! Recovers the last state that some sources have: a snapshot, the blocks, and then what waits.
 //!
 //! Blocks up to the snapshot are checked and kept as the past. One that is lost there makes the
-//! recovery incomplete. One that is lost after the snapshot is an error, because the state would
-//! lack certified transactions.
+//! recovery incomplete. One that is lost after the snapshot is an error unless the caller allows it,
+//! because the state would lack certified transactions.
 
 use crate::{
     RecoveryOptions,
@@ -83,10 +83,14 @@ pub fn recover(
         count: 0,
     };
     walk.keep_up_to(snapshot_height)?;
-    walk.execute_up_to(&mut tip, options.to_height)?;
+    walk.execute_up_to(&mut tip, options)?;
     let wants_all = options.to_height.is_none();
+    let has_all_blocks = walk.count == tip.last.height.0;
     walk.sources
-        .judge_unreadable(tip.last.height, &tip.voters()?, wants_all);
+        .judge_unreadable(tip.last.height, &tip.voters()?, wants_all, has_all_blocks);
+    if wants_all {
+        walk.sources.judge_end(&tip.last, &options.key_folders);
+    }
     walk.finish_past(tip.last.height)?;
     let BlockWalk {
         mut sources,
@@ -259,7 +263,7 @@ impl BlockWalk<'_> {
         };
         self.sources
             .completeness
-            .damage
+            .lost
             .extend(first_lost.map(describe));
         Ok(())
     }
@@ -299,7 +303,8 @@ impl BlockWalk<'_> {
         }
     }
 
-    fn execute_up_to(&mut self, tip: &mut ChainTip, wanted: Option<Height>) -> Result {
+    fn execute_up_to(&mut self, tip: &mut ChainTip, options: &RecoveryOptions) -> Result {
+        let wanted = options.to_height;
         while wanted.is_none_or(|last| tip.last.height < last) {
             let (height, voters) = (tip.last.height.next(), tip.voters()?);
             self.sources.blocks.validators.insert(voters.hash(), voters);
@@ -308,7 +313,7 @@ impl BlockWalk<'_> {
                 found => found,
             };
             let Some((mut block, source)) = found else {
-                return self.check_end(tip.last.height, wanted);
+                return self.check_end(tip.last.height, options);
             };
             let what = format!("block {height} in {source}");
             let applied = tip.apply(&mut block);
@@ -339,7 +344,8 @@ impl BlockWalk<'_> {
     }
 
     /// Fails if there should be a block after `last`.
-    fn check_end(&self, last: Height, wanted: Option<Height>) -> Result {
+    fn check_end(&mut self, last: Height, options: &RecoveryOptions) -> Result {
+        let wanted = options.to_height;
         let (blocks, warnings) = (&self.sources.blocks, &self.sources.warnings);
         let reached = blocks.last().unwrap_or_default().max(self.sources.reached);
         if reached > last {
@@ -352,17 +358,26 @@ impl BlockWalk<'_> {
                 .next()
                 .map(|why| format!(" ({why})"))
                 .unwrap_or_default();
+            let sign = self.sources.sign.iter().filter(|s| s.height == reached);
+            let sign: String = sign
+                .map(|sign| format!(", as {} shows", sign.path.display()))
+                .collect();
             let message = format!(
-                "the chain has reached height {reached}, but no source has an intact block {}{why}",
+                "the chain has reached height {reached}{sign}, but no source has an intact block {}{why}",
                 last.next()
             );
+            if options.allows_incomplete && wanted.is_none() {
+                self.sources.completeness.lost.push(message);
+                return Ok(());
+            }
             let otherwise = match wanted {
                 Some(_) if last == Height::GENESIS && blocks.faults.is_empty() => {
                     "choose a later --to-height: a node that prunes or has joined has nothing to \
                      restore before its oldest snapshot"
                         .to_owned()
                 }
-                _ => format!("accept the loss with --to-height {last}"),
+                Some(_) => format!("accept the loss with --to-height {last}"),
+                None => "accept the loss with --allow-incomplete".to_owned(),
             };
             return Err(Error::new(ErrorKind::NotVerified, "incomplete", message)
                 .help(format!(

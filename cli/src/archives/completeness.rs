@@ -1,4 +1,4 @@
-//! Warns or fails if an archive or a backup lacks anything.
+//! Fails if sources lack committed data, and warns if they lack pending transactions.
 
 use crate::{
     failure::{Exit, Failure, Result},
@@ -10,28 +10,35 @@ use recovery::completeness::Completeness;
 
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct CompletenessArgs {
-    /// Fail with exit code 4 unless the archive has every node's report and every transaction that was waiting
-    #[arg(long)]
+    /// Fail with exit code 4 if anything is missing, even a node's report or a pending transaction
+    #[arg(long, overrides_with = "allow_incomplete")]
     pub require_complete: bool,
+    /// Continue although committed blocks are missing, or damage may hide some
+    #[arg(long)]
+    pub allow_incomplete: bool,
 }
 
 impl CompletenessArgs {
     /// Returns whether a source is complete, and warns if it is not.
     ///
     /// # Errors
-    /// `incomplete` instead of the warning, with `--require-complete`.
+    /// `incomplete` if committed data is missing, or anything with `--require-complete`.
     pub fn check(self, context: &Context, found: &Completeness) -> Result<bool> {
         let gaps = found.gaps(|nodes| Names::of(&context.dir).list(nodes));
         if gaps.is_empty() {
             return Ok(true);
         }
         let message = format!("the data is incomplete: {}", gaps.join("; "));
-        if self.require_complete {
-            return Err(Failure::new(Exit::Disagreement, "incomplete", message)
-                .help("use another height, node or source, or accept the loss without --require-complete")
-                .with_details(&serde_json::json!({"complete": false})));
-        }
-        context.out.note(&format!("warning: {message}"));
-        Ok(false)
+        let help = if !found.losses().is_empty() && !self.allow_incomplete {
+            "add a backup or the folder of a node that has these blocks, or accept the loss with --allow-incomplete"
+        } else if self.require_complete {
+            "use another height, node or source, or accept the loss without --require-complete"
+        } else {
+            context.out.note(&format!("warning: {message}"));
+            return Ok(false);
+        };
+        Err(Failure::new(Exit::Disagreement, "incomplete", message)
+            .help(help)
+            .with_details(&serde_json::json!({"complete": false})))
     }
 }

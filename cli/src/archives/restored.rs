@@ -6,13 +6,14 @@ use recovery::{replay::Recovery, restore_report::RestoreReport};
 
 /// Prints the faults of the sources, and fails if the user does not accept a loss.
 pub fn warn(context: &Context, recovery: &Recovery, completeness: CompletenessArgs) -> Result {
-    let of_access = recovery.access_warnings().map(String::from);
-    for why in recovery.warnings.iter().cloned().chain(of_access) {
+    for why in &recovery.warnings {
         context.out.note(&format!("warning: {why}"));
     }
-    completeness
-        .check(context, &recovery.completeness)
-        .map(drop)
+    completeness.check(context, &recovery.completeness)?;
+    for why in recovery.access_warnings() {
+        context.out.note(&format!("warning: {why}"));
+    }
+    Ok(())
 }
 
 /// `next` says what to do now. A dry run has none.

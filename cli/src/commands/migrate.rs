@@ -74,6 +74,7 @@ pub fn run(context: &Context, args: &MigrateArgs) -> Result {
         let sources = [&[context.dir.display().to_string()], &args.more[..]].concat();
         let options = RecoveryOptions {
             to_height: args.to_height.map(Height),
+            allows_incomplete: args.completeness.allow_incomplete,
             is_own_data: true,
             is_for_restore: false,
             ..args.trust.for_recovery(context)?

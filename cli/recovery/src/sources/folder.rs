@@ -2,7 +2,9 @@
 
 use super::{
     CandidateState, Sources,
-    unreadable::{IntactWal, UnreadableWal},
+    open_votes::WalFindings,
+    signs::BlockSign,
+    unreadable::{IntactWal, LostEnd, LostPart},
 };
 use crate::{RecoveryOptions, error::store_error, trust::read_genesis};
 use client::Result;
@@ -57,6 +59,12 @@ fn missing_volume(dir: &NodeDir, folder: &Path) -> Option<String> {
     let is_empty = volume::content(folder).is_ok_and(|names| names.is_empty());
     let error = dir.check_volumes().err()?;
     (is_prepared && is_empty).then(|| error.to_string())
+}
+
+/// A node that follows only some spaces never has a block log.
+fn keeps_blocks(dir: &NodeDir) -> bool {
+    !dir.config()
+        .is_ok_and(|config| !config.sync.spaces.is_empty())
 }
 
 /// The logs beside a node's own, which ends at `last`, that may have the only copy of a block.
@@ -116,11 +124,7 @@ impl Sources {
     pub(super) fn add_node(&mut self, dir: &NodeDir, options: &RecoveryOptions) -> Result {
         let name = dir.path().display().to_string();
         versions::check_files(dir).map_err(store_error)?;
-        if dir.is_running() {
-            self.warnings.push(format!(
-                "the node of {name} is still running, so the old chain may continue"
-            ));
-        }
+        self.follows_chain = true;
         self.add_snapshots(dir, &name, options)?;
         let chain = match (read_genesis(&dir.genesis_file()), &self.chain) {
             (Ok(genesis), _) => {
@@ -148,6 +152,14 @@ impl Sources {
         }
         self.add_blocks(dir, &name, &chain, options);
         Ok(())
+    }
+
+    pub(super) fn add_sign(&mut self, sign: Option<BlockSign>) {
+        // A walk reads the blocks that there are, and starts no chain from the last one.
+        if let Some(sign) = sign.filter(|_| self.oldest_from.is_none()) {
+            self.reached = self.reached.max(sign.height);
+            self.sign = self.sign.take().max(Some(sign));
+        }
     }
 
     /// Snapshots and executed blocks stand in for a set that cannot be read.
@@ -250,7 +262,7 @@ impl Sources {
         read.ok()
     }
 
-    /// Returns the last block that the node has voted on. Its block log ends at `last`, and
+    /// Reads the node's write-ahead log. Its block log ends at `last`, and
     /// `is_certain` says that no later block of that log can be lost.
     fn add_votes(
         &mut self,
@@ -258,13 +270,18 @@ impl Sources {
         chain: &ChainId,
         last: Height,
         is_certain: bool,
-    ) -> Option<Height> {
+    ) -> WalFindings {
         let found = self.votes.read(&dir.wal(), last, chain);
         let owner = dir.recorded_signer().map(|key| key.address());
         let reached = last.max(found.voted.unwrap_or_default());
-        if let Some(fault) = found.fault.or_else(|| missing_volume(dir, &dir.wal())) {
+        if let Some(fault) = found
+            .fault
+            .clone()
+            .or_else(|| missing_volume(dir, &dir.wal()))
+        {
             let by_log = is_certain.then(|| reached.after(VOTES_AHEAD_MAX));
-            self.unreadable.wals.push(UnreadableWal {
+            self.unreadable.ends.push(LostEnd {
+                part: LostPart::Votes,
                 why: format!("cannot read all of {}: {fault}", dir.wal().display()),
                 owner,
                 lost_up_to: found.lost_up_to.or(by_log),
@@ -273,8 +290,15 @@ impl Sources {
             self.unreadable
                 .intact_wals
                 .push(IntactWal { owner, reached });
+        } else if is_certain && owner.is_some() {
+            self.unreadable.ends.push(LostEnd {
+                part: LostPart::RemovedVotes,
+                why: format!("{} contains no votes", dir.wal().display()),
+                owner,
+                lost_up_to: Some(reached.after(VOTES_AHEAD_MAX)),
+            });
         }
-        found.voted
+        found
     }
 
     fn add_damage(&mut self, path: &Path, error: &dyn std::fmt::Display) {
@@ -297,6 +321,14 @@ impl Sources {
                 self.unreadable.histories.push(why);
             }
         }
+        // Before the blocks, because a running node adds to both.
+        let stored = self
+            .oldest_from
+            .is_none()
+            .then(|| BlockSign::of_stored(dir));
+        let stored = stored.flatten();
+        let had = stored.as_ref().map(|sign| sign.height);
+        self.add_sign(stored.max(BlockSign::of_verified(dir, *chain)));
         let ledger = dir.ledger();
         let mut last = Height::GENESIS;
         let mut damage = missing_volume(dir, &ledger);
@@ -313,35 +345,47 @@ impl Sources {
             }
             None => {}
         }
-        for (path, log) in logs_set_aside(dir, last, *chain, &mut self.unreadable.histories) {
+        let aside = logs_set_aside(dir, last, *chain, &mut self.unreadable.histories);
+        let is_empty = last == Height::GENESIS && aside.is_empty() && keeps_blocks(dir);
+        for (path, log) in aside {
             self.reached = self.reached.max(log.last().unwrap_or_default());
             self.blocks.add_log(&path.to_string_lossy(), *chain, log);
         }
         // The write-ahead log shows how far the node was, also if its block log no longer does.
         let is_certain = last > Height::GENESIS && damage.is_none();
-        let voted = self.add_votes(dir, chain, last, is_certain);
+        let intact_wals = self.unreadable.intact_wals.len();
+        let votes = self.add_votes(dir, chain, last, is_certain);
         self.reached = self
             .reached
             .max(last)
-            .max(voted.and_then(Height::previous).unwrap_or_default());
+            .max(votes.voted.and_then(Height::previous).unwrap_or_default());
         if options.to_height.is_none() {
             for proposed in self.votes.proposed_transactions() {
                 self.add_in_order(proposed);
             }
         }
-        self.left_out.has_unknown_end |= damage.is_some() && voted <= Some(last);
-        match (
-            damage,
-            voted.filter(|height| *height > last).or(options.to_height),
-        ) {
-            (Some(error), None) => self
-                .completeness
-                .damage
-                .push(format!("{name} may have had more blocks: {error}")),
-            (damage, _) => {
-                let is_new = |why: &String| !self.unreadable.histories.contains(why);
-                self.warnings.extend(damage.filter(is_new));
+        // Only a node that has never started has a write-ahead log, and neither blocks nor an index.
+        if is_empty && (!votes.exists || had.is_some() || volume::is_used(&dir.index())) {
+            let why =
+                damage.get_or_insert_with(|| format!("{} contains no blocks", ledger.display()));
+            if had.is_some() && !self.unreadable.histories.contains(why) {
+                self.unreadable.histories.push(why.clone());
             }
+        }
+        let Some(why) = damage else {
+            return;
+        };
+        if votes.voted <= Some(last) || votes.voted < had {
+            // Only another copy of the node can stand in: these votes end too early.
+            self.unreadable.intact_wals.truncate(intact_wals);
+            self.unreadable.ends.push(LostEnd {
+                part: LostPart::Blocks,
+                why,
+                owner: dir.recorded_signer().map(|key| key.address()),
+                lost_up_to: None,
+            });
+        } else if !self.unreadable.histories.contains(&why) {
+            self.warnings.push(why);
         }
     }
 }

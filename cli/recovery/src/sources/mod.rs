@@ -1,8 +1,10 @@
 //! Everything that some archives, backups and node folders have of one chain. None is changed.
 
+mod end;
 mod folder;
 mod left_out;
 mod open_votes;
+mod signs;
 mod stores;
 mod unreadable;
 
@@ -22,7 +24,7 @@ use crate::{
     place::BackupPlace,
     segments,
     stored::StoredSnapshot,
-    trust::{Trust, forked},
+    trust::{Trust, forked, read_genesis},
     waiting_outcome::KnownOrders,
     workspace::Workspace,
 };
@@ -37,6 +39,7 @@ use ledger::{
     units::Height,
     upgrade::ApprovalPool,
 };
+use node_folder::config::NodeDir;
 use snapshot::{manifest::Manifest, store::Inspector};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -77,6 +80,12 @@ pub struct Sources {
     pub votes: OpenVotes,
     /// The chain is known to have had this block, whether or not it can be read.
     pub reached: Height,
+    /// The highest block that a folder shows outside its logs and snapshots.
+    pub sign: Option<signs::BlockSign>,
+    /// Whether a folder or a backup is among the sources. An archive is of one moment by design.
+    follows_chain: bool,
+    /// The last block that certifies the picture of a backup, and the name of that backup.
+    pictured_at: Option<(Height, String)>,
     /// Transactions that waited. A block may have decided them since.
     pub waiting: BTreeMap<TxId, VerifiedTransaction>,
     /// Those that an archive's picture lists. They are reported even if a block has them.
@@ -204,7 +213,13 @@ impl Sources {
         options: &RecoveryOptions,
         workspace: Option<&Workspace>,
     ) -> Result {
-        let nodes = nodes_in(path)?;
+        let (nodes, folder) = (nodes_in(path)?, NodeDir::new(path));
+        // The commands in a testnet note their newest block beside its nodes.
+        if !nodes.is_empty()
+            && let Ok(genesis) = read_genesis(&folder.genesis_file())
+        {
+            self.add_sign(signs::BlockSign::of_verified(&folder, genesis.chain));
+        }
         nodes
             .iter()
             .try_for_each(|node| self.add_node(node, options))?;
@@ -305,6 +320,7 @@ impl Sources {
             return Err(no_snapshot_at(&place.name()));
         };
         self.reached = self.reached.max(*newest);
+        self.follows_chain = true;
         self.blocks.add_segments(place, *oldest, *newest)?;
         let mut first_failure = None;
         let mut usable = listed.clone();
@@ -318,7 +334,13 @@ impl Sources {
             match opened.and_then(|snapshot| {
                 LoadedArchive::read(&mut StoredSnapshot::Bucket(snapshot), workspace)
             }) {
-                Ok(archive) => return self.add_loaded(archive, options),
+                Ok(archive) => {
+                    if let Ok(Some(supplement)) = &archive.supplement {
+                        let pictured_at = Some((supplement.certified_at(), place.name()));
+                        self.pictured_at = self.pictured_at.take().max(pictured_at);
+                    }
+                    return self.add_loaded(archive, options);
+                }
                 Err(failure) if failure.kind == ErrorKind::NotVerified => {
                     self.skip_snapshot(entry.0, &failure, options);
                     first_failure.get_or_insert(failure);

@@ -34,7 +34,7 @@ pub struct OpenVotes {
 #[derive(Default)]
 pub(super) struct WalFindings {
     pub exists: bool,
-    /// The height of the last block in it.
+    /// The highest height of its records. The block before it was final.
     pub voted: Option<Height>,
     /// Why some records could not be read.
     pub fault: Option<String>,
@@ -94,13 +94,11 @@ impl OpenVotes {
             Vec::new()
         });
         for entry in entries {
-            if let Ok((BLOCK_TAG, header)) = codec::decode_first::<(u32, Header)>(&entry.payload) {
-                if header.height == entry.height {
-                    found.voted = found.voted.max(Some(header.height));
-                }
-                if header.protocol_version == LEGACY {
-                    continue;
-                }
+            found.voted = found.voted.max(Some(entry.height));
+            if let Ok((BLOCK_TAG, header)) = codec::decode_first::<(u32, Header)>(&entry.payload)
+                && header.protocol_version == LEGACY
+            {
+                continue;
             }
             if let Err(error) = self.add_record(&entry.payload, chain) {
                 found.fault = Some(error.to_string());

@@ -13,7 +13,7 @@ use ledger::{
     genesis::Genesis,
     store::{disk, volume},
 };
-use node::config::{NodeDir, is_name, read_genesis, read_tokens};
+use node::config::{Config, NodeDir, is_name, read_genesis, read_tokens};
 use std::{fs, path::Path};
 
 /// The accounts' names in the genesis of the chain that `new` continues, and beside that file.
@@ -79,6 +79,23 @@ pub fn copy_secrets(old: &NodeDir, new: &NodeDir) -> Result<String> {
         "The keys in {} were copied{except}.",
         from.display()
     ))
+}
+
+/// Copies the certificate and its key, if the settings expect them inside the new folder.
+pub fn copy_tls_files(config: &Config, old: &NodeDir, new: &NodeDir) -> Result {
+    let home = std::path::absolute(new.path()).unwrap_or_default();
+    for file in (config.http.tls_certificate.iter()).chain(&config.http.tls_key) {
+        // The path is absolute if the new folder has taken the place of the old one.
+        let inside = file.strip_prefix(&home).unwrap_or(file);
+        let (from, to) = (old.path().join(inside), home.join(inside));
+        if from.is_file() && !to.exists() {
+            let folder = to.parent().unwrap_or(&home);
+            disk::create_dir(folder)?;
+            copy_key(&from, &to).map_err(|error| Failure::io("cannot copy", &from, &error))?;
+            disk::fsync_dir(folder)?;
+        }
+    }
+    Ok(())
 }
 
 /// A link stays one, so that its secret reaches no further disk.

@@ -127,7 +127,7 @@ pub fn run(context: &Context, args: &RestoreArgs, label: &str) -> Result {
     let earlier = earlier_config([&dir, &beside_key])?;
     let has_defaults = earlier.is_none();
     let config = earlier.unwrap_or_else(|| host_config(name));
-    let config = host.settings.over(config, context.out)?;
+    let config = protected_config(context, args, config, (&beside_key, &key))?;
     let remotes = host.earlier_remotes([&dir, &beside_key])?;
     let mut keys = String::new();
     let complete = |genesis: &Genesis, report: &mut RestoreReport| {
@@ -153,6 +153,7 @@ pub fn run(context: &Context, args: &RestoreArgs, label: &str) -> Result {
             dir.path(),
             &belongings::names(args, Some(&beside_key), genesis)?,
         )?;
+        belongings::copy_tls_files(&config, &beside_key, &dir)?;
         keys = belongings::copy_secrets(&beside_key, &dir)?;
         args.mark_replaced(context, report, &[(&key_file, &key)])?;
         Ok(!is_repeat)
@@ -243,6 +244,40 @@ impl HostArgs {
         }
         Ok(found)
     }
+}
+
+/// `config` with the options, and with the tokens and TLS of the key's old node. A new folder from
+/// `tintype init` has settings of its own, which would otherwise open the API.
+fn protected_config(
+    context: &Context,
+    args: &RestoreArgs,
+    mut config: Config,
+    (beside_key, key): (&NodeDir, &SecretKey),
+) -> Result<Config> {
+    let mut folders = args.source_nodes();
+    folders.retain(|dir| dir.has_key(key));
+    folders.push(beside_key.clone());
+    let old = Vec::from_iter(folders.iter().flat_map(NodeDir::config).map(|old| old.http));
+    let http = &mut config.http;
+    if let Some(old) = old
+        .iter()
+        .rfind(|old| old.require_token && !http.require_token)
+    {
+        (http.require_token, http.admit_members) = (true, old.admit_members);
+    }
+    // A source may be another operator's, so it names no files.
+    if let (None, Ok(own)) = (&http.tls_certificate, beside_key.config()) {
+        (http.tls_certificate, http.tls_key) = (own.http.tls_certificate, own.http.tls_key);
+    }
+    let config = args.host.settings.over_returning(config, context.out)?;
+    let is_plain = config.http.tls_certificate.is_none() && !config.http.address.ip().is_loopback();
+    if is_plain && old.iter().any(|old| old.tls_certificate.is_some()) {
+        return Err(Failure::usage(
+            "the old node of this key served TLS, and the new one would not",
+        )
+        .help("add --tls-certificate and --tls-key, or keep the API on loopback with --http"));
+    }
+    Ok(config)
 }
 
 /// The configuration of the first folder that has one.

@@ -2,6 +2,7 @@
 
 mod belongings;
 mod host;
+mod old_nodes;
 
 use crate::{
     archives::{
@@ -16,7 +17,9 @@ use crate::{
     setup::first_block::start_in_background,
     testnet::{
         DEFAULT_DIR, Testnet,
-        create::{Plan, SuccessorPlan, VALIDATORS_MAX, create_successor, make_dir},
+        create::{
+            Plan, SuccessorPlan, VALIDATORS_MAX, create_successor, lock_for_creation, make_dir,
+        },
     },
 };
 use clap::{Args, ValueEnum};
@@ -26,19 +29,22 @@ use ledger::{
     state::State,
     units::Height,
 };
-use node::config::read_key;
+use node::config::{NodeDir, read_key};
 use recovery::{
-    RecoveryOptions, replaced,
+    RecoveryOptions, nodes_in, replaced,
     replay::{Recovery, recover},
     restore_report::RestoreReport,
     workspace::Workspace,
 };
-use std::path::{Path, PathBuf};
+use std::{
+    collections::BTreeSet,
+    path::{Path, PathBuf},
+};
 
 #[derive(Debug, Args)]
 #[command(mut_arg("genesis", |arg| arg.help("Verify the sources with this genesis of the old network [default: only check that they are consistent]")))]
 pub struct RestoreArgs {
-    /// Archive, backup, s3://BUCKET/PREFIX[@HEIGHT], or folder of a node or a testnet. Their data is not changed. A height or `latest` is a snapshot of ./testnet
+    /// Archive, backup, s3://BUCKET/PREFIX[@HEIGHT], or folder of a node or a testnet. Their data is not changed. With --dry-run, a height or `latest` is a snapshot of ./testnet
     #[arg(value_name = "SOURCE", required = true)]
     pub from: Vec<String>,
     /// Restore the state after this block [default: the last one]
@@ -67,7 +73,7 @@ pub struct RestoreArgs {
         default_value_if("to_height", clap::builder::ArgPredicate::IsPresent, "drop")
     )]
     pub in_flight: KeepOrDrop,
-    /// Verify everything and show what would happen, without creating anything
+    /// Verify everything and show what would happen, without creating anything. The old nodes may run
     #[arg(long)]
     pub dry_run: bool,
     #[command(flatten)]
@@ -132,6 +138,7 @@ fn restore(context: &Context, args: &RestoreArgs) -> Result {
         base_port: args.base_port,
         ..Plan::default()
     };
+    let _lock = lock_for_creation(&testnet, &plan, &|| false)?;
     let successor = create_successor(&testnet, &plan, |workspace| {
         Ok(SuccessorPlan {
             recovery: load(Some(workspace))?,
@@ -188,11 +195,33 @@ impl RestoreArgs {
             to_height: self.to_height.map(Height),
             past: self.past.clone(),
             drops_waiting,
+            allows_incomplete: self.completeness.allow_incomplete,
+            key_folders: self.key_folders(),
             needs_picture: !drops_waiting && self.from.len() == 1,
             ..self.trust.for_recovery(context)?
         };
+        if !self.dry_run {
+            old_nodes::refuse_running_sources(self)?;
+        }
         let recovery = recover(&self.from, &options, workspace)?;
+        if !self.dry_run {
+            old_nodes::refuse_running_chain(context, self, &recovery)?;
+        }
         warn(context, &recovery, self.completeness).map(|()| recovery)
+    }
+
+    /// The folders of the keys that the new chain takes over. A key file may be a link.
+    fn key_folders(&self) -> Vec<PathBuf> {
+        let files = self.validator_key.iter().chain(&self.host.key);
+        let files = files.flat_map(|file| [std::path::absolute(file), file.canonicalize()]);
+        let folders = files.filter_map(|file| file.ok()?.parent()?.canonicalize().ok());
+        BTreeSet::from_iter(folders).into_iter().collect()
+    }
+
+    /// The folders of nodes among the sources.
+    fn source_nodes(&self) -> Vec<NodeDir> {
+        let folders = self.from.iter().map(Path::new);
+        folders.flat_map(nodes_in).flatten().collect()
     }
 
     /// Keeps the nodes stopped whose keys the new chain has, and adds them to the saved report.

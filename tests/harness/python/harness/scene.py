@@ -229,6 +229,12 @@ class Scene(unittest.TestCase):
     def assert_has(self, document: Any, **fields: Any) -> None:
         self.assertEqual({name: document.get(name) for name in fields}, fields, f"{document!s:.1500}")
 
+    def assert_refuses_loss(self, line: str) -> None:
+        error = self.program(line, 4)["error"]
+        self.assertEqual(error["code"], "incomplete", error)
+        self.assertIn("--allow-incomplete", error["help"])
+        self.assert_warns_incomplete(f"{line} --allow-incomplete")
+
     def assert_warns_incomplete(self, line: str) -> None:
         self.assert_fails(f"{line} --require-complete", 4, "incomplete")
         log = self.program.folder / "warnings"
