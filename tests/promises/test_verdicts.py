@@ -1,9 +1,11 @@
 """A verdict needs evidence, also behind relays and for nodes of another chain."""
 
 import re
+import shutil
+from functools import partial
 
-from harness.program import eventually, text_of
-from harness.scene import Network, Scene, hurry
+from harness.program import eventually, stop, text_of
+from harness.scene import Backup, Network, Scene, hurry
 
 VALIDATORS = ("a", "b", "c", "d")
 INTERVAL = 20
@@ -17,11 +19,20 @@ class BehindRelays(Scene):
         program, first = self.program, self.program.reserve_ports()
         net = Network(program, dict.fromkeys(VALIDATORS, 1), snapshot_interval=INTERVAL)
         self.addCleanup(lambda: net.kill(*net.running))
-        ports = {node: first + 2 * index for index, node in enumerate(("hub", "edge", *API_NODES))}
+        ports = {
+            node: first + 2 * index
+            for index, node in enumerate(("hub", "edge", *API_NODES))
+        }
         for node, port in ports.items():
-            peer = {"hub": "", "edge": f"--peer 127.0.0.1:{ports['api0']}"}.get(node, f"--peer 127.0.0.1:{first}")
-            addresses = f"--listen /ip4/127.0.0.1/tcp/{port} --http 127.0.0.1:{port + 1} {peer}"
-            program(f"init --dir {node} --no-discovery --genesis {net.genesis} {addresses}")
+            peer = {"hub": "", "edge": f"--peer 127.0.0.1:{ports['api0']}"}.get(
+                node, f"--peer 127.0.0.1:{first}"
+            )
+            addresses = (
+                f"--listen /ip4/127.0.0.1/tcp/{port} --http 127.0.0.1:{port + 1} {peer}"
+            )
+            program(
+                f"init --dir {node} --no-discovery --genesis {net.genesis} {addresses}"
+            )
             hurry(program, node)
         for node in VALIDATORS:
             file = program.folder / node / "tintype.toml"
@@ -30,39 +41,65 @@ class BehindRelays(Scene):
         net.start(*ports, *VALIDATORS)
         return net
 
-    def test_each_node_gets_each_attestation_and_a_missing_one_makes_a_validator_unknown(self):
+    def test_each_node_gets_each_attestation_and_a_missing_one_makes_a_validator_unknown(
+        self,
+    ):
         program, net = self.program, self.start_nodes()
         everybody = (*VALIDATORS, *API_NODES, "edge")
-        eventually("the hub has all its peers", lambda: program.status("hub")["peers"] == 10)
+        eventually(
+            "the hub has all its peers", lambda: program.status("hub")["peers"] == 10
+        )
         for node in everybody:
             program.reach(node, 10)
         snapshot = (net.height("hub") // INTERVAL + 1) * INTERVAL
 
         def attested(node):
-            return [one["height"] for one in net.get(node, f"attestations?height={snapshot}")["attestations"]]
+            return [
+                one["height"]
+                for one in net.get(node, f"attestations?height={snapshot}")[
+                    "attestations"
+                ]
+            ]
 
         for node in everybody:
-            eventually(f"{node} has each attestation", lambda node=node: attested(node) == [snapshot] * 4)
+            eventually(
+                f"{node} has each attestation",
+                lambda node=node: attested(node) == [snapshot] * 4,
+            )
         (program.folder / "desk").mkdir()
         program.write("desk/genesis.json", program.read(net.genesis))
         program(f"remote add edge {program.url('edge')} --dir desk")
-        eventually("all validators agree", lambda: program.run("verify roots --strict --dir desk")[0] == 0)
+        eventually(
+            "all validators agree",
+            lambda: program.run("verify roots --dir desk")[0] == 0,
+        )
 
-        program(f"verify roots --strict --height {snapshot} --dir desk")
+        program(f"verify roots --height {snapshot} --dir desk")
 
         net.kill("d")
         program.reach("edge", net.take_snapshot("a") + 1)
-        self.assert_fails("verify roots --strict --dir desk", 4, "not_compared")
+        self.assert_fails("verify roots --dir desk", 4, "unchecked")
         program.reach("edge", net.height("hub") + 2 * INTERVAL + 5)
-        self.assertIsNone(program.status("edge")["absent_validators"], "no report must help")
-        for command in ("verify roots", "status"):
-            [dead] = (one for one in program(f"{command} --dir desk")["others"] if one["name"] == "d")
+        self.assertIsNone(
+            program.status("edge")["absent_validators"], "no report must help"
+        )
+        for command in ("verify roots --no-strict", "status"):
+            [dead] = (
+                one
+                for one in program(f"{command} --dir desk")["others"]
+                if one["name"] == "d"
+            )
             self.assert_has(dead["verdict"], result="unknown", reason="absent")
             self.assertIn("has not attested the snapshot", dead["verdict"]["why"])
-        self.assertRegex(text_of(program, "verify roots --dir desk"), r"^the state.* not checked\n")
-        self.assert_fails("verify roots --strict --dir desk", 4, "not_compared")
+        self.assertRegex(
+            text_of(program, "verify roots --no-strict --dir desk"),
+            r"^the state.* not checked\n",
+        )
+        self.assert_fails("verify roots --dir desk", 4, "unchecked")
         net.start("d")
-        eventually("d agrees again", lambda: program.run("verify roots --strict --dir desk")[0] == 0)
+        eventually(
+            "d agrees again", lambda: program.run("verify roots --dir desk")[0] == 0
+        )
 
 
 class AnotherChain(Scene):
@@ -78,8 +115,127 @@ class AnotherChain(Scene):
         for command in ("status", "status --ready"):
             self.assert_fails(f"{command} {nodes} --dir testnet", 4, "other_chain")
 
-        for command in ("verify roots", "status --wait 60"):
+        for command in ("verify roots --no-strict", "status --wait 60"):
             first_line = text_of(program, f"{command} {nodes}").splitlines()[0]
             self.assertEqual(first_line, "all nodes agree; no certificate was checked")
-        self.assert_fails(f"verify roots --strict {nodes}", 4, "not_compared")
-        program(f"verify roots --strict {nodes} --dir a")
+        self.assert_fails(f"verify roots {nodes}", 4, "unchecked")
+        program(f"verify roots {nodes} --dir a")
+        self.assert_fails("verify ledger a --dir testnet", 4, "other_chain")
+        program("verify ledger a")
+
+
+class MissingEvidence(Scene):
+    @classmethod
+    def prepare(cls):
+        cls.program.start_testnet()
+
+    def follow(self, line, changes=()):
+        """Runs the commands in the help of a check that lacks evidence. The check must then pass."""
+        error = self.program(line, 4)["error"]
+        self.assertEqual(error["code"], "unchecked", error)
+        self.assertIn("--no-strict", error["help"])
+        self.program(f"{line} --no-strict")
+        for command in re.findall(r"`tintype ([^`]+)`", error["help"]):
+            self.program(
+                " ".join(dict(changes).get(word, word) for word in command.split())
+            )
+        eventually(f"`{line}` passes", lambda: self.program(line))
+
+    def test_stopped_and_paused_validators_are_unchecked(self):
+        program = self.program
+        for line, verbs in (
+            ("verify roots", ("stop", "stop")),
+            ("verify roots --node node0", ("pause", "stop")),
+        ):
+            eventually(f"`{line}` passes", partial(program, line))
+            for verb, node in zip(verbs, ("node2", "node3"), strict=True):
+                program(f"testnet {verb} {node}")
+            self.follow(line)
+
+    def test_a_named_node_must_have_the_block_of_verify_chain(self):
+        self.program("testnet stop node3")
+        self.addCleanup(self.program, "testnet start node3")
+        line = "verify chain --node node0,node3"
+        self.assert_fails(line, 4, "unchecked")
+        self.program(f"{line} --no-strict")
+
+    def test_a_restarted_node_has_no_attestations_before_a_snapshot(self):
+        program = self.program
+        program("testnet add late")
+        program(f"remote add late {program.url('testnet/late')} --dir desk")
+        # As if the remote had not answered `remote add`.
+        (program.folder / "desk/genesis.json").unlink()
+        program("keys import auditor testnet/keys/alice --dir desk")
+        line = "verify roots --dir desk"
+        # Gossip still carries an attestation for some seconds.
+        eventually(
+            "it has missed them",
+            lambda: program("testnet restart late") and program(line, 4),
+        )
+        self.follow(line, {"NAME": "auditor"})
+
+    def test_a_ledger_without_blocks_is_not_verified(self):
+        self.program("init --dir empty --genesis testnet/genesis.json")
+        self.assert_has(self.program("verify ledger empty", 4), ok=False)
+        self.assert_fails("verify ledger empty", 4, "unchecked")
+        self.assert_has(
+            self.program("verify ledger empty --no-strict"), ok=True, blocks=0
+        )
+
+    def test_an_archive_and_a_backup_need_the_genesis_of_their_chain(self):
+        program = self.program
+        height = program("snapshot take")["height"]
+        eventually(
+            "it has a picture",
+            lambda: program(f"snapshot export {height} state.tintype"),
+        )
+        backup = program.spawn("backup backups")
+        eventually(
+            "the backup has a snapshot", lambda: program("backup verify backups")
+        )
+        stop(backup)
+        for line in (
+            "picture check state.tintype --dir nowhere",
+            "backup verify backups --dir nowhere",
+        ):
+            self.assert_fails(line, 4, "unchecked")
+            self.assert_has(program(f"{line} --no-strict"), trusted=False)
+            self.assert_has(
+                program(f"{line} --genesis testnet/genesis.json"), ok=True, trusted=True
+            )
+
+
+class OlderSnapshots(Scene):
+    def back_up(self, place, snapshots):
+        """Stores so many new snapshots. Returns the height of the last."""
+        backup = Backup(self.program, place)
+        for _ in range(snapshots):
+            height = self.program("snapshot take")["height"]
+            backup.reach("snapshot", height)
+            backup.reach("blocks", height)
+        backup.kill()
+        return height
+
+    def test_a_backup_with_a_snapshot_of_another_branch_fails(self):
+        program = self.program
+        program.start_testnet("--validators 1")
+        self.back_up("backups", 1)
+        program("testnet save early")
+        program("tx transfer alice bob 1")
+        undone = self.back_up("undone", 1)
+        program("testnet load early")
+        eventually(
+            "the chain is ahead",
+            lambda: program("tx transfer alice bob 2")["height"] > undone,
+        )
+        self.back_up("backups", 1)
+        program("backup verify backups")
+        for part in ("manifests", "chunks", "supplements"):
+            shutil.copytree(
+                program.folder / "undone" / part,
+                program.folder / "backups" / part,
+                dirs_exist_ok=True,
+            )
+        self.assertIn(
+            "do not continue", program("backup verify backups", 4)["error"]["message"]
+        )

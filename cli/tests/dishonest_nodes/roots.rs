@@ -51,7 +51,7 @@ fn a_majority_with_one_wrong_root_differs_from_the_certificate() {
     }
 
     std::fs::remove_file(world.dir.path().join("genesis.json")).unwrap();
-    let line = format!("verify roots --node {wrong}");
+    let line = format!("verify roots --no-strict --node {wrong}");
     let report = world.program().ok(&line);
     assert_eq!(report["nodes"][0]["verdict"]["compared_with"], "nodes");
     let trusted = world.chain.block(1).hash;
@@ -73,9 +73,9 @@ fn nodes_without_a_valid_certificate_are_unknown() {
             *response = error(410, "pruned", "it is gone");
         }
     });
-    for nodes in [&forging, &withholding] {
-        let line = format!("verify roots --node {nodes}");
-        let report = world.program().fails(&line, 4, "not_compared");
+    for (nodes, code) in [(&forging, "not_compared"), (&withholding, "unchecked")] {
+        let line = format!("verify roots --no-strict --node {nodes}");
+        let report = world.program().fails(&line, 4, code);
         assert_eq!(results(&report), ["unknown"; 2]);
         assert_eq!(report["agree"], false);
         let report = world.program().ok(&format!("{line},{}", world.honest()));
@@ -101,7 +101,7 @@ fn a_node_without_a_state_is_unknown() {
         "verify roots --node {},{late}",
         pair(&world.chain, |_, _| {})
     );
-    let report = world.program().fails(&line, 4, "not_compared");
+    let report = world.program().fails(&line, 4, "unchecked");
     assert_eq!(results(&report), ["agrees", "agrees", "unknown"]);
     assert_eq!(report["not_compared"], json!([late]));
 }
@@ -155,7 +155,7 @@ fn only_its_own_signature_speaks_for_a_hidden_validator() {
             }
         });
         world.program().ok(&format!("remote add api {url}"));
-        for command in ["verify roots", "status"] {
+        for command in ["verify roots --no-strict", "status"] {
             let (found, report) = world.run(command);
             assert_eq!(found, exit, "{report}");
             assert_has(&report["others"][0]["verdict"], &expected);
@@ -199,9 +199,9 @@ fn without_block_1(target: &str, response: &mut (u16, Value)) {
 fn a_pruned_height_is_compared_without_its_certificate() {
     let world = World::new();
     let nodes = pair(&world.chain, without_block_1);
-    let report = world
-        .program()
-        .ok(&format!("verify roots --height 1 --node {nodes}"));
+    let report = world.program().ok(&format!(
+        "verify roots --no-strict --height 1 --node {nodes}"
+    ));
     assert_has(
         &report["nodes"][0]["verdict"],
         &json!({"result": "agrees", "compared_with": "nodes"}),
@@ -240,16 +240,17 @@ fn an_old_node_can_only_report_that_a_hidden_validator_differs() {
 }
 
 #[test]
-fn a_strict_check_needs_a_certified_root_of_every_validator() {
+fn the_plain_command_needs_a_certified_root_of_every_validator() {
     let world = World::new();
     let line = format!("verify roots --node {}", pair(&world.chain, |_, _| {}));
-    assert_eq!(world.program().ok(&line)["validators_not_checked"], 1);
-    let text = world.program().run(&split_args(&line)).stdout;
+    let lenient = format!("{line} --no-strict");
+    assert_eq!(world.program().ok(&lenient)["validators_not_checked"], 1);
+    let text = world.program().run(&split_args(&lenient)).stdout;
     let first = text.lines().next().unwrap();
     assert!(first.ends_with("; 1 validator was not checked"), "{text}");
-    world
-        .program()
-        .fails(&format!("{line} --strict"), 4, "not_compared");
+    for strict in [line, format!("{lenient} --strict")] {
+        world.program().fails(&strict, 4, "unchecked");
+    }
 
     let claim = AttestedRoot {
         height: Height(1),
@@ -262,10 +263,10 @@ fn a_strict_check_needs_a_certified_root_of_every_validator() {
             *response = (200, json!({"attestations": [signed]}));
         }
     });
-    let line = format!("verify roots --strict --node {url}");
+    let line = format!("verify roots --node {url}");
     assert_eq!(world.program().ok(&line)["validators_not_checked"], 0);
 
     std::fs::remove_file(world.dir.path().join("genesis.json")).unwrap();
     let line = format!("{line},{}", world.honest());
-    world.program().fails(&line, 4, "not_compared");
+    world.program().fails(&line, 4, "unchecked");
 }

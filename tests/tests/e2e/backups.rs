@@ -138,7 +138,7 @@ fn a_restored_chain_is_followed_from_its_first_height() {
     new.ok("testnet add --sync snapshot");
     new.kill("node2");
     new.kill("node0");
-    new.fails("verify roots", 4, "not_compared");
+    new.fails("verify roots", 4, "unchecked");
 }
 
 #[test]

@@ -183,7 +183,7 @@ fn miss_paris(paris: &Program, laptop: &Program) {
     assert_eq!(paris.ok("query account alice")["verified"], true);
     paris.fails("snapshot take --local", 5, "unreachable");
     for (operator, state) in [(paris, "stopped"), (laptop, "unreachable")] {
-        let roots = operator.fails("verify roots", 5, "unreachable");
+        let roots = operator.fails("verify roots --no-strict", 5, "unreachable");
         assert_eq!(roots["missing"], json!(["paris"]), "{roots}");
         let status = operator.fails("status", 1, "unhealthy");
         assert_eq!(status["nodes"][0]["state"], state, "{status}");

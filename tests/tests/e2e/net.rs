@@ -166,7 +166,7 @@ impl Testnet {
             let heights = array(status, "nodes").iter().map(|n| n["height"].as_u64());
             heights.filter(|own| *own >= Some(height)).count() == count
         });
-        let roots = self.ok(&format!("verify roots --height {height}"));
+        let roots = self.ok(&format!("verify roots --no-strict --height {height}"));
         let nodes = roots["nodes"].as_array().unwrap();
         let equal = nodes.iter().filter(|n| n["root"] == roots["root"]).count();
         assert!(roots["agree"] == true && equal == count, "{roots}");

@@ -273,7 +273,7 @@ fn the_snapshot_interval_can_change_on_a_running_chain() {
     transfer_until(&net, due);
     for node in ["node0", "node1", "node2", "node3"] {
         let taken = wait_for_snapshot(&net, node, due);
-        let root = net.ok(&format!("verify roots --height {due}"));
+        let root = net.ok(&format!("verify roots --no-strict --height {due}"));
         assert_eq!(taken["root"], root["root"], "{node}: {taken}");
     }
     // A new node can still join from a snapshot.

@@ -110,7 +110,7 @@ fn everything_crosses_the_switch() {
     for node in 0..5 {
         net.wait_for_success(&format!("query block {height} --node node{node}"));
     }
-    let roots = net.ok(&format!("verify roots --height {height}"));
+    let roots = net.ok(&format!("verify roots --no-strict --height {height}"));
     let nodes = roots["nodes"].as_array().unwrap().iter();
     // The follower has this root only if a snapshot falls on the switch.
     let equal = nodes.filter(|node| node["name"] != "follower" && node["root"] == roots["root"]);
