@@ -21,10 +21,7 @@ class Postgres(test_mirror.Contents):
     @classmethod
     def prepare(cls):
         super().prepare()
-        cls.tools, cls.port = (
-            max(Path("/usr/lib/postgresql").glob("*/bin")),
-            cls.program.reserve_ports(),
-        )
+        cls.tools, cls.port = max(Path("/usr/lib/postgresql").glob("*/bin")), cls.program.reserve_ports()
         # The server refuses to run as root.
         user = "postgres" if getpass.getuser() == "root" else None
         folder = Path(cls.program.cleanup.enter_context(tempfile.TemporaryDirectory()))
@@ -37,18 +34,12 @@ class Postgres(test_mirror.Contents):
             f"{cls.tools}/initdb -N -E UTF8 -U tintype -A scram-sha-256 --pwfile password data",
             f"openssl {certificate} {extensions} -keyout data/server.key -out data/server.crt",
         ):
-            subprocess.run(
-                line.split(), cwd=folder, user=user, check=True, capture_output=True
-            )
+            subprocess.run(line.split(), cwd=folder, user=user, check=True, capture_output=True)
         cls.certificate = folder / "data/server.crt"
         line = f"{cls.tools}/postgres -D data -h 127.0.0.1 -p {cls.port} -k {folder} -l"
-        server = subprocess.Popen(
-            line.split(), cwd=folder, user=user, stderr=subprocess.DEVNULL
-        )
+        server = subprocess.Popen(line.split(), cwd=folder, user=user, stderr=subprocess.DEVNULL)
         cls.program.cleanup.callback(stop, server)
-        eventually(
-            "the server answers", lambda: cls.psql(cls.url("postgres"), "SELECT 1")
-        )
+        eventually("the server answers", lambda: cls.psql(cls.url("postgres"), "SELECT 1"))
 
     @classmethod
     def url(cls, name):
@@ -56,11 +47,7 @@ class Postgres(test_mirror.Contents):
 
     @classmethod
     def psql(cls, url, statement):
-        done = subprocess.run(
-            [cls.tools / "psql", "-XAt", url, "-c", statement],
-            capture_output=True,
-            text=True,
-        )
+        done = subprocess.run([cls.tools / "psql", "-XAt", url, "-c", statement], capture_output=True, text=True)
         assert done.returncode == 0, done.stderr
         return done.stdout
 
@@ -71,9 +58,7 @@ class Postgres(test_mirror.Contents):
     def sql(self, database, statement):
         if not statement.startswith("SELECT"):
             return self.psql(database, statement)
-        rows = json.loads(
-            self.psql(database, f"SELECT json_agg(found) FROM ({statement}) AS found")
-        )
+        rows = json.loads(self.psql(database, f"SELECT json_agg(found) FROM ({statement}) AS found"))
         return [tuple(row.values()) for row in rows]
 
     def plan(self, database, query):
@@ -92,24 +77,16 @@ class Postgres(test_mirror.Contents):
         ):
             with self.subTest(name), patch.dict(self.program.env, {name: value}):
                 self.assertIn(why, self.mirror(database, 1)["error"]["message"])
-        login = {
-            "PGPORT": str(self.port),
-            "PGUSER": "tintype",
-            "PGPASSWORD": "secret",
-            "PGDATABASE": "variables",
-        }
+        login = {"PGPORT": str(self.port), "PGUSER": "tintype", "PGPASSWORD": "secret", "PGDATABASE": "variables"}
         with patch.dict(self.program.env, login, PGSSLMODE="verify-full"):
             self.mirror(f"{database}?sslmode=disable")
-            self.mirror(
-                f"postgres://127.0.0.1?sslrootcert={self.certificate}&channel_binding=require"
-            )
+            self.mirror(f"postgres://127.0.0.1?sslrootcert={self.certificate}&channel_binding=require")
 
     def test_an_encoding_holds_all_text_or_is_refused_at_once(self):
         self.program("tx space create accents")
         self.program(r"""tx put accents escaped '"\u00e9"'""")
         latin, plain = (
-            self.database(name, f"ENCODING {name} LOCALE 'C' TEMPLATE template0")
-            for name in ("latin1", "sql_ascii")
+            self.database(name, f"ENCODING {name} LOCALE 'C' TEMPLATE template0") for name in ("latin1", "sql_ascii")
         )
         self.assertIn("LATIN1 cannot hold", self.mirror(latin, 1)["error"]["message"])
         self.mirror(plain)
@@ -124,35 +101,15 @@ class Postgres(test_mirror.Contents):
         self.assert_fails(f"mirror verify {second}", 3, "not_found")
         self.mirror(second)
         self.assert_has(self.program(f"mirror verify {second}"), ok=True, complete=True)
-        self.assertEqual(
-            self.sql(database, "SELECT height FROM public.mirror"), [(height,)]
-        )
+        self.assertEqual(self.sql(database, "SELECT height FROM public.mirror"), [(height,)])
 
     def test_another_host_needs_tls_unless_the_user_says_otherwise(self) -> None:
         with network(["database", "office"]) as (server, office):
-            server.run(
-                [
-                    *NOT_ROOT,
-                    self.tools / "initdb",
-                    "-N",
-                    "-E",
-                    "UTF8",
-                    "-U",
-                    "tintype",
-                    "-A",
-                    "trust",
-                    "data",
-                ]
-            )
-            (server.folder / "data/pg_hba.conf").write_text(
-                "local all all trust\nhost all all all trust\n"
-            )
+            server.run([*NOT_ROOT, self.tools / "initdb", "-N", "-E", "UTF8", "-U", "tintype", "-A", "trust", "data"])
+            (server.folder / "data/pg_hba.conf").write_text("local all all trust\nhost all all all trust\n")
             for name in ("server.crt", "server.key"):
                 shutil.copy(self.certificate.with_name(name), server.folder / "data")
-            folder, postgres = (
-                self.program.folder,
-                [*NOT_ROOT, self.tools / "postgres", "-D", "data", "-h", "*"],
-            )
+            folder, postgres = self.program.folder, [*NOT_ROOT, self.tools / "postgres", "-D", "data", "-h", "*"]
             source = f"--from {folder}/early.tintype --genesis {folder}/testnet/genesis.json --once --allow-incomplete"
 
             def mirror(host, url, exit_code=0, **variables):
@@ -160,31 +117,17 @@ class Postgres(test_mirror.Contents):
                 return program(f"mirror postgres://tintype@{url} {source}", exit_code)
 
             plain = server.spawn([*postgres, "-k", server.folder])
-            eventually(
-                "loopback needs no TLS", lambda: mirror(server, "localhost/postgres")
-            )
+            eventually("loopback needs no TLS", lambda: mirror(server, "localhost/postgres"))
             mirror(server, f"/postgres?host={server.folder}")
-            for url in (
-                "database/postgres",
-                f"localhost/postgres?hostaddr={server.address}",
-            ):
-                self.assertIn(
-                    "sslmode=disable", mirror(office, url, 1)["error"]["help"]
-                )
+            for url in ("database/postgres", f"localhost/postgres?hostaddr={server.address}"):
+                self.assertIn("sslmode=disable", mirror(office, url, 1)["error"]["help"])
             mirror(office, "database/postgres?sslmode=disable")
             mirror(office, "database/postgres", PGSSLMODE="disable")
             server.stop(plain)
 
-            (server.folder / "data/pg_hba.conf").write_text(
-                "hostssl all all all trust\n"
-            )
+            (server.folder / "data/pg_hba.conf").write_text("hostssl all all all trust\n")
             server.spawn([*postgres, "-k", server.folder, "-l"])
-            eventually(
-                "it uses TLS",
-                lambda: mirror(
-                    office, f"database/postgres --ca-file {self.certificate}"
-                ),
-            )
+            eventually("it uses TLS", lambda: mirror(office, f"database/postgres --ca-file {self.certificate}"))
             error = mirror(office, "database/postgres", 1)["error"]
             self.assertIn("certificate", error["message"])
             self.assertIn("--ca-file", error["help"])
@@ -194,6 +137,4 @@ class Postgres(test_mirror.Contents):
         error = self.mirror(database, 1)["error"]
         self.assertIn("certificate", error["message"])
         self.assertNotIn("secret", error["message"])
-        self.assert_has(
-            self.mirror(f"{database} --ca-file {self.certificate}"), complete=True
-        )
+        self.assert_has(self.mirror(f"{database} --ca-file {self.certificate}"), complete=True)

@@ -12,10 +12,7 @@ from harness.scene import Scene
 
 import tintype
 
-CARGO_ENV = os.environ | {
-    "CARGO_TARGET_DIR": str(TARGET / "programs"),
-    "CARGO_PROFILE_DEV_DEBUG": "false",
-}
+CARGO_ENV = os.environ | {"CARGO_TARGET_DIR": str(TARGET / "programs"), "CARGO_PROFILE_DEV_DEBUG": "false"}
 # A build shares the cores with other tests, and may wait for Cargo's lock.
 BUILD_SECONDS_MAX = 600
 # It needs more memory than the SDK's first buffer has.
@@ -45,10 +42,7 @@ class Auction(Scene):
         program.env["CARGO_TARGET_DIR"] = str(TARGET / "programs")
         program.timeout_seconds = BUILD_SECONDS_MAX
         program("program new auction")
-        shutil.copy(
-            program.folder / program("program build auction")["file"],
-            program.folder / "counter.wasm",
-        )
+        shutil.copy(program.folder / program("program build auction")["file"], program.folder / "counter.wasm")
 
     def start_testnet(self):
         """For one test only: idle nodes would take processor time from the builds of the others."""
@@ -59,16 +53,8 @@ class Auction(Scene):
     def write_and_test(self, source):
         project = self.program.folder / "auction"
         (project / "src/lib.rs").write_text(source)
-        done = subprocess.run(
-            ["cargo", "test"],
-            cwd=project,
-            env=CARGO_ENV,
-            capture_output=True,
-            text=True,
-        )
-        self.assertIn(
-            "test result: ok. 1 passed", done.stdout, done.stderr[-3000:] + done.stdout
-        )
+        done = subprocess.run(["cargo", "test"], cwd=project, env=CARGO_ENV, capture_output=True, text=True)
+        self.assertIn("test result: ok. 1 passed", done.stdout, done.stderr[-3000:] + done.stdout)
 
     def test_the_new_project_is_a_counter(self):
         self.start_testnet()
@@ -77,87 +63,45 @@ class Auction(Scene):
         self.assertIn("counter/count", [change["key"] for change in tried["changes"]])
         called = self.program("""program call counter add '{"by": 5}'""")
         self.assert_has(called, result=5, fuel=tried["fuel"], verified=True)
-        self.assertEqual(
-            called["events"], [{"program": "counter", "name": "added", "data": 5}]
-        )
+        self.assertEqual(called["events"], [{"program": "counter", "name": "added", "data": 5}])
+        self.assert_has(self.program(f"query tx {called['id']}"), result=5, verified=True)
         self.assert_has(
-            self.program(f"query tx {called['id']}"), result=5, verified=True
-        )
-        self.assert_has(
-            self.program(
-                f"program query counter count --min-height {called['height']}"
-            ),
-            result=5,
-            verified=False,
+            self.program(f"program query counter count --min-height {called['height']}"), result=5, verified=False
         )
         failed = self.program("program call counter reset --from bob", 3)["error"]
         self.assertEqual(failed["code"], "program_failed")
-        self.assertRegex(
-            failed["message"],
-            r"only the owner may reset the counter \(fuel used: \d+\)",
-        )
+        self.assertRegex(failed["message"], r"only the owner may reset the counter \(fuel used: \d+\)")
         self.assert_fails(f"program query counter count {'1' * 9000}", 3, "too_large")
         self.program("program renounce counter --yes")
         self.assert_fails("program deploy counter counter.wasm", 3, "program_failed")
-        self.assert_has(
-            self.program("program show counter"),
-            owner=None,
-            methods=["add", "count", "reset"],
-        )
+        self.assert_has(self.program("program show counter"), owner=None, methods=["add", "count", "reset"])
 
     def test_a_missing_target_gets_the_command_that_installs_it(self):
         self.program("program new bare")
         compiler = self.program.folder / "bare/rustc"
-        compiler.write_text(
-            f'#!/bin/sh\nexec "{shutil.which("rustc")}" --sysroot "{compiler.parent}" "$@"\n'
-        )
+        compiler.write_text(f'#!/bin/sh\nexec "{shutil.which("rustc")}" --sysroot "{compiler.parent}" "$@"\n')
         compiler.chmod(0o755)
-        with mock.patch.dict(
-            self.program.env, PATH=f"{compiler.parent}:{os.environ['PATH']}"
-        ):
+        with mock.patch.dict(self.program.env, PATH=f"{compiler.parent}:{os.environ['PATH']}"):
             error = self.program("program build bare", 1)["error"]
-        self.assert_has(
-            error,
-            code="no_toolchain",
-            help="run `rustup target add wasm32-unknown-unknown`",
-        )
+        self.assert_has(error, code="no_toolchain", help="run `rustup target add wasm32-unknown-unknown`")
 
     def test_a_clone_passes_its_tests_and_has_the_same_hash_in_another_cargo_home(self):
         program, folder = self.program, self.program.folder
         program("program new origin")
         built = program("program build origin")
-        for line in (
-            "init -q",
-            "add .",
-            "-c user.name=test -c user.email= commit -qm new",
-            "clone -q . ../a/clone",
-        ):
+        for line in ("init -q", "add .", "-c user.name=test -c user.email= commit -qm new", "clone -q . ../a/clone"):
             subprocess.run(["git", *line.split()], cwd=folder / "origin", check=True)
         # The same downloads, under another path.
         home = folder / "home"
         home.symlink_to(os.environ.get("CARGO_HOME") or Path.home() / ".cargo")
-        other = {
-            "CARGO_HOME": str(home),
-            "CARGO_TARGET_DIR": str(folder / "target"),
-            "RUSTFLAGS": "-Copt-level=0",
-        }
+        other = {"CARGO_HOME": str(home), "CARGO_TARGET_DIR": str(folder / "target"), "RUSTFLAGS": "-Copt-level=0"}
         other["CARGO_PROFILE_RELEASE_OPT_LEVEL"] = "1"
         variables = os.environ | other | {"PATH": f"{folder}:{os.environ['PATH']}"}
-        done = subprocess.run(
-            ["cargo", "test"],
-            cwd=folder / "a/clone",
-            env=variables,
-            capture_output=True,
-            text=True,
-        )
-        self.assertIn(
-            "test result: ok. 2 passed", done.stdout, done.stderr[-3000:] + done.stdout
-        )
+        done = subprocess.run(["cargo", "test"], cwd=folder / "a/clone", env=variables, capture_output=True, text=True)
+        self.assertIn("test result: ok. 2 passed", done.stdout, done.stderr[-3000:] + done.stdout)
         self.assertNotIn("wasmi", done.stderr, "the installed program runs the chain")
         with mock.patch.dict(program.env, other):
-            self.assertEqual(
-                program("program build a/clone")["code_hash"], built["code_hash"]
-            )
+            self.assertEqual(program("program build a/clone")["code_hash"], built["code_hash"])
 
     def test_the_program_in_the_manual_passes_its_test(self):
         manual = (ROOT / "docs/guide/programs.md").read_text()
@@ -167,19 +111,11 @@ class Auction(Scene):
         self.program("program new alone")
         project = self.program.folder / "alone"
         with (project / "src/lib.rs").open("a") as source:
-            source.write(
-                '#[test] fn exact() { assert!(tintype_sdk::json!(u128::MAX).to_string().ends_with("455")); }'
-            )
+            source.write('#[test] fn exact() { assert!(tintype_sdk::json!(u128::MAX).to_string().ends_with("455")); }')
         # Now the SDK is of another version than any installed program.
         with (project / ".tintype/engine/src/main.rs").open("a") as source:
             source.write("\n")
-        done = subprocess.run(
-            ["cargo", "test"],
-            cwd=project,
-            env=CARGO_ENV,
-            capture_output=True,
-            text=True,
-        )
+        done = subprocess.run(["cargo", "test"], cwd=project, env=CARGO_ENV, capture_output=True, text=True)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         self.assertIn("Compiling tintype-engine", done.stderr)
 
@@ -191,13 +127,10 @@ class Auction(Scene):
         self.write_and_test(Path(__file__).with_name("auction.rs").read_text())
         started = self.start_testnet()
         genesis = tintype.Genesis.load(program.folder / "testnet/genesis.json")
-        client = tintype.Client(
-            *(node["http"] for node in started["nodes"]), trust=genesis
-        )
+        client = tintype.Client(*(node["http"] for node in started["nodes"]), trust=genesis)
         program(f"program deploy auction {program('program build auction')['file']}")
         keys = {
-            name: tintype.SecretKey.load(program.folder / "testnet/keys" / name)
-            for name in ("alice", "bob", "carol")
+            name: tintype.SecretKey.load(program.folder / "testnet/keys" / name) for name in ("alice", "bob", "carol")
         }
         alice, bob, carol = (tintype.Sender(client, key) for key in keys.values())
         alice.call("auction", "start", 100_000)
@@ -212,42 +145,23 @@ class Auction(Scene):
             if price == 45:
                 program("testnet add")
             receipt = (carol, bob)[price % 2].call("auction", "bid", amount=price)
-            self.assertEqual(
-                (receipt.verified, receipt.events[0].data), (True, {"amount": price})
-            )
+            self.assertEqual((receipt.verified, receipt.events[0].data), (True, {"amount": price}))
         with self.assertRaises(tintype.RefusedError) as refused:
             bob.call("auction", "bid", amount=60)
-        self.assertEqual(
-            (refused.exception.code, refused.exception.message),
-            ("program_failed", "bid more than 60"),
-        )
+        self.assertEqual((refused.exception.code, refused.exception.message), ("program_failed", "bid more than 60"))
         closed = alice.call("auction", "close")
         self.assertEqual(closed.result, keys["carol"].address)
         # Each bid has a record, whose deposit is 1.
-        self.assertEqual(
-            {name: held(name) - before[name] for name in keys},
-            {"alice": 60, "bob": -30, "carol": -90},
-        )
+        self.assertEqual({name: held(name) - before[name] for name in keys}, {"alice": 60, "bob": -30, "carol": -90})
 
         latest = program("query space auction --prefix bid/ --reverse --limit 2")
-        self.assertEqual(
-            [record["key"] for record in latest["records"]],
-            ["bid/00000060", "bid/00000059"],
-        )
+        self.assertEqual([record["key"] for record in latest["records"]], ["bid/00000060", "bid/00000059"])
         self.assert_has(latest, next="bid/00000058", verified=True, complete=False)
         program("testnet start node0")
         for node in ("node0", "node4"):
             program.reach(f"testnet/{node}", closed.height)
-        self.assertIn(
-            "fetched and verified the snapshot",
-            (program.folder / "testnet/node4/node.log").read_text(),
-        )
-        eventually(
-            "all roots agree",
-            lambda: program(f"verify roots --no-strict --height {closed.height}"),
-        )
-        self.assert_has(
-            program("program show auction --node node4"), balance=0, verified=True
-        )
+        self.assertIn("fetched and verified the snapshot", (program.folder / "testnet/node4/node.log").read_text())
+        eventually("all roots agree", lambda: program(f"verify roots --no-strict --height {closed.height}"))
+        self.assert_has(program("program show auction --node node4"), balance=0, verified=True)
         program("testnet down")
         program("verify ledger --dir testnet/node0")

@@ -30,17 +30,11 @@ class Folders(Remedies):
         net.commit("a", *net.payments("alice", 1))
         line = program("invite --dir a")["invitation"]
         with net.paused("a"):
-            joining = program.spawn(
-                f"join {line} --dir late {addresses(program, ['late'])['late']}"
-            )
-            eventually(
-                "the join has begun", (program.folder / "late/process.lock").exists
-            )
+            joining = program.spawn(f"join {line} --dir late {addresses(program, ['late'])['late']}")
+            eventually("the join has begun", (program.folder / "late/process.lock").exists)
             joining.kill()
             joining.wait()
-        self.shell(
-            f"LINE={line}; {self.agreed_remedy('late')['command']} >late.out 2>&1"
-        )
+        self.shell(f"LINE={line}; {self.agreed_remedy('late')['command']} >late.out 2>&1")
         net.start("late")
         program("status --ready --wait 60 --dir late")
         self.assertEqual(self.paid("late"), 1)
@@ -68,13 +62,7 @@ class Folders(Remedies):
     def test_a_node_in_another_pid_namespace_is_running(self):
         net = self.network({"c": 1})
         net.commit("c", *net.payments("alice", 1))
-        unshare = [
-            "unshare",
-            *["--map-current-user"] * bool(os.geteuid()),
-            "--pid",
-            "--fork",
-            "--mount-proc",
-        ]
+        unshare = ["unshare", *["--map-current-user"] * bool(os.geteuid()), "--pid", "--fork", "--mount-proc"]
         inside = replace(self.program, enter=lambda words: [*unshare, *words])
         self.assert_has(inside("status --dir c")["nodes"][0], state="running", pid=None)
         inside("doctor --dir c")
@@ -82,23 +70,14 @@ class Folders(Remedies):
         self.assertEqual(inside(restore, 1)["error"]["code"], "node_running")
         # Earlier releases have marked the folder of a running node.
         (self.program.folder / "c/replaced").touch()
-        eventually(
-            "the node knows of the restore",
-            lambda: kinds(self.program.status("c")) == ["switch_folder"],
-        )
+        eventually("the node knows of the restore", lambda: kinds(self.program.status("c")) == ["switch_folder"])
 
     def test_a_command_for_another_host_needs_its_folder(self):
         program, net = self.program, self.network({"d": 1})
         net.commit("d", *net.payments("alice", 1))
         program.write("d/hole.json", {"first": 0, "damaged": 0})
-        [remedy] = eventually(
-            "a remedy", lambda: program.run(f"status {program.url('d')}")[1]["remedies"]
-        )
-        done = subprocess.run(
-            ["sh", "-c", f"echo {remedy['command']}"],
-            env=program.env,
-            capture_output=True,
-        )
+        [remedy] = eventually("a remedy", lambda: program.run(f"status {program.url('d')}")[1]["remedies"])
+        done = subprocess.run(["sh", "-c", f"echo {remedy['command']}"], env=program.env, capture_output=True)
         self.assertIn(b"TINTYPE_DIR", done.stderr)
         self.shell(f"TINTYPE_DIR=d; {remedy['command']}")
         program("status --wait 60 --dir d")
@@ -114,26 +93,14 @@ class Folders(Remedies):
         ahead(f"tx transfer alice {PAYEE} 1 --new-address")
         program("testnet down")
         program("testnet --detach")
-        self.assertRegex(
-            program("query account bob", 4)["error"]["message"], r"until about \d{4}-"
-        )
+        self.assertRegex(program("query account bob", 4)["error"]["message"], r"until about \d{4}-")
         error = program("verify chain", 4)["error"]
-        self.assertRegex(
-            f"{error['code']}: {error['message']}",
-            "unverified: all certificates are valid, but .* clock",
-        )
+        self.assertRegex(f"{error['code']}: {error['message']}", "unverified: all certificates are valid, but .* clock")
         self.assert_has(program("verify chain --height 1"), verified=True)
-        eventually(
-            "only waiting is advised",
-            lambda: kinds(program("status", 1)) == ["wait_for_time"],
-        )
-        self.assertIn(
-            "query --unverified", program("doctor", 1)["remedies"][0]["action"]
-        )
+        eventually("only waiting is advised", lambda: kinds(program("status", 1)) == ["wait_for_time"])
+        self.assertIn("query --unverified", program("doctor", 1)["remedies"][0]["action"])
         program("tx transfer alice bob 2")
-        self.assertEqual(
-            program("query --unverified account bob")["balance"], 1_000_002
-        )
+        self.assertEqual(program("query --unverified account bob")["balance"], 1_000_002)
 
 
 class Networks(Remedies):
@@ -142,46 +109,28 @@ class Networks(Remedies):
         closed = program.reserve_ports()
         for node in "bcd":
             net.stop(node)
-            program.configure(
-                node, "[http]", f'[http]\nadvertise = "http://127.0.0.1:{closed}"'
-            )
+            program.configure(node, "[http]", f'[http]\nadvertise = "http://127.0.0.1:{closed}"')
             net.start(node)
-        eventually(
-            "a reaches no other API",
-            lambda: len(program("status --wait 60 --dir a")["others"]) == 3,
-        )
+        eventually("a reaches no other API", lambda: len(program("status --wait 60 --dir a")["others"]) == 3)
 
         for options in ("", "--node a"):
             roots = program(f"verify roots --no-strict --dir a {options}")
-            self.assert_has(
-                roots["certificate"], root=roots["root"], height=roots["height"]
-            )
-            self.assertGreaterEqual(
-                len(set(roots["certificate"]["signers"]) & set("abcd")), 3, roots
-            )
+            self.assert_has(roots["certificate"], root=roots["root"], height=roots["height"])
+            self.assertGreaterEqual(len(set(roots["certificate"]["signers"]) & set("abcd")), 3, roots)
 
         def attested(command):
-            verdicts = [
-                other["verdict"] for other in program(f"{command} --dir a")["others"]
-            ]
-            return [(one["result"], one.get("evidence")) for one in verdicts] == [
-                ("agrees", "attestation")
-            ] * 3
+            verdicts = [other["verdict"] for other in program(f"{command} --dir a")["others"]]
+            return [(one["result"], one.get("evidence")) for one in verdicts] == [("agrees", "attestation")] * 3
 
         program("snapshot take --dir a")
-        eventually(
-            "their attestations agree",
-            lambda: attested("verify roots") and attested("status"),
-        )
+        eventually("their attestations agree", lambda: attested("verify roots") and attested("status"))
 
         # A paused validator stays connected, like one whose host has lost power.
         with net.paused("d"):
             self.assert_fails("status --wait 2 --dir a", 1, "unhealthy")
         program("status --wait 60 --dir a")
         net.kill("d")
-        eventually(
-            "a has lost the connection", lambda: program.status("a")["peers"] == 2
-        )
+        eventually("a has lost the connection", lambda: program.status("a")["peers"] == 2)
         self.assert_fails("verify roots --no-strict --dir a", 5, "unreachable")
 
     def test_a_rotation_on_a_private_chain_does_not_readmit_the_old_key(self):
@@ -193,15 +142,9 @@ class Networks(Remedies):
         for name in ("next", "third"):
             new = program(f"keys add {name} --dir bern")["public_key"]
             program(f"tx validator replace bern {new} --new-address --dir paris")
-            eventually(
-                "bern is refused",
-                lambda: "is private" in str(program.status("bern")["problems"]),
-            )
+            eventually("bern is refused", lambda: "is private" in str(program.status("bern")["problems"]))
             for command in ("status", "doctor"):
-                answer, done = (
-                    program(f"{command} --dir bern", 1),
-                    program.execute(f"{command} --dir bern"),
-                )
+                answer, done = program(f"{command} --dir bern", 1), program.execute(f"{command} --dir bern")
                 text = (done.stdout + done.stderr).decode()
                 self.assertNotIn("member add", f"{answer} {text}")
                 remedy = answer["remedies"][0]
@@ -220,11 +163,7 @@ class Networks(Remedies):
         old = with_id.partition("/p2p/")[0]
 
         def peer_checks():
-            return [
-                one["ok"]
-                for one in program.run("doctor --dir stays")[1]["checks"]
-                if old in one["what"]
-            ]
+            return [one["ok"] for one in program.run("doctor --dir stays")[1]["checks"] if old in one["what"]]
 
         net.stop("moves")
         program.configure("stays", f'"{old}"', f'"{old}", "{with_id}"')
@@ -239,17 +178,13 @@ class Networks(Remedies):
         program.reach("member", 2)
         net.stop("member")
         self.copy("member", "twin")
-        program(
-            f"init --dir settings --listen 127.0.0.1:0 --http 127.0.0.1:0 --peer {program.status('e')['p2p'][0]}"
-        )
+        program(f"init --dir settings --listen 127.0.0.1:0 --http 127.0.0.1:0 --peer {program.status('e')['p2p'][0]}")
         shutil.copy(program.folder / "settings/tintype.toml", program.folder / "twin")
         net.start("member", "twin")
         key = net.keys["member"].public_key
         for node in ("member", "twin"):
             self.assertEqual(self.remedy("stop_copy", node)["key"], key)
-            self.assertIn(
-                "this node's key ttpub1", str(program(f"doctor --dir {node}", 1))
-            )
+            self.assertIn("this node's key ttpub1", str(program(f"doctor --dir {node}", 1)))
         net.stop("twin")
         program("status --wait 60 --dir member")
         net.commit("member", *net.payments("alice", 1))
@@ -260,15 +195,10 @@ class Networks(Remedies):
         program(f"tx member add {net.keys['reader'].public_key_bech32} --dir f")
         program.reach("reader", program("tx network private --dir f")["height"])
         net.stop("f")
-        program(
-            f"restore f --dir f-next --key f/key --validator f={net.keys['f'].public_key} --label next"
-        )
+        program(f"restore f --dir f-next --key f/key --validator f={net.keys['f'].public_key} --label next")
         program.configure("f-next", "[http]", "[http]\nrequire_token = true")
         net.running["f-next"] = program.spawn("node --dir f-next")
-        eventually(
-            "the member is stalled",
-            lambda: program.status("reader")["stands_still_seconds"],
-        )
+        eventually("the member is stalled", lambda: program.status("reader")["stands_still_seconds"])
         answer = program("status --dir reader", 1)
         self.assertEqual(kinds(answer)[0], "join_new_chain")
         self.assertNotIn("restore", kinds(answer))

@@ -13,9 +13,7 @@ VECTORS = json.loads((ROOT / "docs/vectors/saved-proofs.json").read_text())
 
 
 def text_in(vector):
-    return VECTORS["answers"][vector["answer"]].replace(
-        *vector.get("replace", ("", "")), 1
-    )
+    return VECTORS["answers"][vector["answer"]].replace(*vector.get("replace", ("", "")), 1)
 
 
 class SavedProofs(Scene):
@@ -27,47 +25,31 @@ class SavedProofs(Scene):
 
     def assert_result(self, vector, report):
         expected = vector["result"]
-        self.assertEqual(
-            report
-            if isinstance(expected, str)
-            else {name: report[name] for name in expected},
-            expected,
-        )
+        self.assertEqual(report if isinstance(expected, str) else {name: report[name] for name in expected}, expected)
 
     def test_the_vectors_in_rust(self):
         for vector in VECTORS["vectors"]:
             with self.subTest(vector["name"]):
-                code, report = self.program.run(
-                    f"{self.line_for(text_in(vector), vector['trust'])} --no-strict"
-                )
+                code, report = self.program.run(f"{self.line_for(text_in(vector), vector['trust'])} --no-strict")
                 self.assert_result(vector, report["error"]["code"] if code else report)
 
     def test_the_vectors_in_python(self):
         for vector in VECTORS["vectors"]:
             with self.subTest(vector["name"]):
                 genesis = VECTORS["genesis"].get(vector["trust"])
-                trust = (
-                    Genesis(genesis) if genesis else Checkpoint.parse(vector["trust"])
-                )
+                trust = Genesis(genesis) if genesis else Checkpoint.parse(vector["trust"])
                 try:
-                    report = json.loads(
-                        json.dumps(asdict(verify_answer(text_in(vector), trust)))
-                    )
+                    report = json.loads(json.dumps(asdict(verify_answer(text_in(vector), trust))))
                 except Error as error:
                     report = error.code
                 self.assert_result(vector, report)
 
-    def test_a_block_lists_its_transactions_and_a_reference_has_the_time_of_its_payment(
-        self,
-    ):
+    def test_a_block_lists_its_transactions_and_a_reference_has_the_time_of_its_payment(self):
         kinds = ("block", "payment", "reference")
         block, payment, reference = (
-            text_of(self.program, self.line_for(VECTORS["answers"][one], "first"))
-            for one in kinds
+            text_of(self.program, self.line_for(VECTORS["answers"][one], "first")) for one in kinds
         )
-        self.assertIn(
-            f"{json.loads(VECTORS['answers']['payment'])['id']} applied", block
-        )
+        self.assertIn(f"{json.loads(VECTORS['answers']['payment'])['id']} applied", block)
         [time] = re.findall(r"(?m)^time +(.*)", payment)
         self.assertEqual(re.findall(r"(?m)^time +(.*)", reference), [time])
 
@@ -80,28 +62,16 @@ class SavedProofs(Scene):
         program("testnet add second --validator --sync blocks")
         program("testnet remove node0")
         later = program("tx transfer alice bob 6")
-        genesis, alice = (
-            Genesis.load(program.folder / "testnet/genesis.json"),
-            program("keys show alice")["address"],
-        )
+        genesis, alice = Genesis.load(program.folder / "testnet/genesis.json"), program("keys show alice")["address"]
         client = Client(program.url("testnet/second"), trust=genesis)
         time = client.block(paid["height"]).time
         for subject, shown in (
             ({"transaction": paid["id"]}, {"reference": "INV-7", "time": time}),
-            (
-                {"transaction": later["id"][:16]},
-                {"id": later["id"], "status": "committed"},
-            ),
-            (
-                {"block": later["height"]},
-                {"transactions": list(client.block(later["height"]).transactions)},
-            ),
+            ({"transaction": later["id"][:16]}, {"id": later["id"], "status": "committed"}),
+            ({"block": later["height"]}, {"transactions": list(client.block(later["height"]).transactions)}),
             ({"account": alice}, {"balance": client.account(alice).balance}),
             ({"account": PAYEE}, {"absent": {"kind": "account", "address": PAYEE}}),
-            (
-                {"account": alice, "reference": "INV-7"},
-                {"id": paid["id"], "time": time},
-            ),
+            ({"account": alice, "reference": "INV-7"}, {"id": paid["id"], "time": time}),
             (
                 {"account": alice, "reference": "X"},
                 {"absent": {"kind": "reference", "account": alice, "reference": "X"}},
@@ -109,10 +79,7 @@ class SavedProofs(Scene):
             ({"space": "notes"}, {"owner": alice}),
             ({"space": "notes", "key": b"hello"}, {"value": "world"}),
             ({"validators": True}, {"total_power": 1}),
-            (
-                {"parameters": True},
-                {"parameters": program.read("testnet/genesis.json")["parameters"]},
-            ),
+            ({"parameters": True}, {"parameters": program.read("testnet/genesis.json")["parameters"]}),
         ):
             with self.subTest(subject):
                 text = client.save_proof(**subject)

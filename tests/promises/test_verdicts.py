@@ -19,20 +19,11 @@ class BehindRelays(Scene):
         program, first = self.program, self.program.reserve_ports()
         net = Network(program, dict.fromkeys(VALIDATORS, 1), snapshot_interval=INTERVAL)
         self.addCleanup(lambda: net.kill(*net.running))
-        ports = {
-            node: first + 2 * index
-            for index, node in enumerate(("hub", "edge", *API_NODES))
-        }
+        ports = {node: first + 2 * index for index, node in enumerate(("hub", "edge", *API_NODES))}
         for node, port in ports.items():
-            peer = {"hub": "", "edge": f"--peer 127.0.0.1:{ports['api0']}"}.get(
-                node, f"--peer 127.0.0.1:{first}"
-            )
-            addresses = (
-                f"--listen /ip4/127.0.0.1/tcp/{port} --http 127.0.0.1:{port + 1} {peer}"
-            )
-            program(
-                f"init --dir {node} --no-discovery --genesis {net.genesis} {addresses}"
-            )
+            peer = {"hub": "", "edge": f"--peer 127.0.0.1:{ports['api0']}"}.get(node, f"--peer 127.0.0.1:{first}")
+            addresses = f"--listen /ip4/127.0.0.1/tcp/{port} --http 127.0.0.1:{port + 1} {peer}"
+            program(f"init --dir {node} --no-discovery --genesis {net.genesis} {addresses}")
             hurry(program, node)
         for node in VALIDATORS:
             file = program.folder / node / "tintype.toml"
@@ -41,38 +32,23 @@ class BehindRelays(Scene):
         net.start(*ports, *VALIDATORS)
         return net
 
-    def test_each_node_gets_each_attestation_and_a_missing_one_makes_a_validator_unknown(
-        self,
-    ):
+    def test_each_node_gets_each_attestation_and_a_missing_one_makes_a_validator_unknown(self):
         program, net = self.program, self.start_nodes()
         everybody = (*VALIDATORS, *API_NODES, "edge")
-        eventually(
-            "the hub has all its peers", lambda: program.status("hub")["peers"] == 10
-        )
+        eventually("the hub has all its peers", lambda: program.status("hub")["peers"] == 10)
         for node in everybody:
             program.reach(node, 10)
         snapshot = (net.height("hub") // INTERVAL + 1) * INTERVAL
 
         def attested(node):
-            return [
-                one["height"]
-                for one in net.get(node, f"attestations?height={snapshot}")[
-                    "attestations"
-                ]
-            ]
+            return [one["height"] for one in net.get(node, f"attestations?height={snapshot}")["attestations"]]
 
         for node in everybody:
-            eventually(
-                f"{node} has each attestation",
-                lambda node=node: attested(node) == [snapshot] * 4,
-            )
+            eventually(f"{node} has each attestation", lambda node=node: attested(node) == [snapshot] * 4)
         (program.folder / "desk").mkdir()
         program.write("desk/genesis.json", program.read(net.genesis))
         program(f"remote add edge {program.url('edge')} --dir desk")
-        eventually(
-            "all validators agree",
-            lambda: program.run("verify roots --dir desk")[0] == 0,
-        )
+        eventually("all validators agree", lambda: program.run("verify roots --dir desk")[0] == 0)
 
         program(f"verify roots --height {snapshot} --dir desk")
 
@@ -80,26 +56,15 @@ class BehindRelays(Scene):
         program.reach("edge", net.take_snapshot("a") + 1)
         self.assert_fails("verify roots --dir desk", 4, "unchecked")
         program.reach("edge", net.height("hub") + 2 * INTERVAL + 5)
-        self.assertIsNone(
-            program.status("edge")["absent_validators"], "no report must help"
-        )
+        self.assertIsNone(program.status("edge")["absent_validators"], "no report must help")
         for command in ("verify roots --no-strict", "status"):
-            [dead] = (
-                one
-                for one in program(f"{command} --dir desk")["others"]
-                if one["name"] == "d"
-            )
+            [dead] = (one for one in program(f"{command} --dir desk")["others"] if one["name"] == "d")
             self.assert_has(dead["verdict"], result="unknown", reason="absent")
             self.assertIn("has not attested the snapshot", dead["verdict"]["why"])
-        self.assertRegex(
-            text_of(program, "verify roots --no-strict --dir desk"),
-            r"^the state.* not checked\n",
-        )
+        self.assertRegex(text_of(program, "verify roots --no-strict --dir desk"), r"^the state.* not checked\n")
         self.assert_fails("verify roots --dir desk", 4, "unchecked")
         net.start("d")
-        eventually(
-            "d agrees again", lambda: program.run("verify roots --dir desk")[0] == 0
-        )
+        eventually("d agrees again", lambda: program.run("verify roots --dir desk")[0] == 0)
 
 
 class AnotherChain(Scene):
@@ -136,17 +101,12 @@ class MissingEvidence(Scene):
         self.assertIn("--no-strict", error["help"])
         self.program(f"{line} --no-strict")
         for command in re.findall(r"`tintype ([^`]+)`", error["help"]):
-            self.program(
-                " ".join(dict(changes).get(word, word) for word in command.split())
-            )
+            self.program(" ".join(dict(changes).get(word, word) for word in command.split()))
         eventually(f"`{line}` passes", lambda: self.program(line))
 
     def test_stopped_and_paused_validators_are_unchecked(self):
         program = self.program
-        for line, verbs in (
-            ("verify roots", ("stop", "stop")),
-            ("verify roots --node node0", ("pause", "stop")),
-        ):
+        for line, verbs in (("verify roots", ("stop", "stop")), ("verify roots --node node0", ("pause", "stop"))):
             eventually(f"`{line}` passes", partial(program, line))
             for verb, node in zip(verbs, ("node2", "node3"), strict=True):
                 program(f"testnet {verb} {node}")
@@ -168,41 +128,26 @@ class MissingEvidence(Scene):
         program("keys import auditor testnet/keys/alice --dir desk")
         line = "verify roots --dir desk"
         # Gossip still carries an attestation for some seconds.
-        eventually(
-            "it has missed them",
-            lambda: program("testnet restart late") and program(line, 4),
-        )
+        eventually("it has missed them", lambda: program("testnet restart late") and program(line, 4))
         self.follow(line, {"NAME": "auditor"})
 
     def test_a_ledger_without_blocks_is_not_verified(self):
         self.program("init --dir empty --genesis testnet/genesis.json")
         self.assert_has(self.program("verify ledger empty", 4), ok=False)
         self.assert_fails("verify ledger empty", 4, "unchecked")
-        self.assert_has(
-            self.program("verify ledger empty --no-strict"), ok=True, blocks=0
-        )
+        self.assert_has(self.program("verify ledger empty --no-strict"), ok=True, blocks=0)
 
     def test_an_archive_and_a_backup_need_the_genesis_of_their_chain(self):
         program = self.program
         height = program("snapshot take")["height"]
-        eventually(
-            "it has a picture",
-            lambda: program(f"snapshot export {height} state.tintype"),
-        )
+        eventually("it has a picture", lambda: program(f"snapshot export {height} state.tintype"))
         backup = program.spawn("backup backups")
-        eventually(
-            "the backup has a snapshot", lambda: program("backup verify backups")
-        )
+        eventually("the backup has a snapshot", lambda: program("backup verify backups"))
         stop(backup)
-        for line in (
-            "picture check state.tintype --dir nowhere",
-            "backup verify backups --dir nowhere",
-        ):
+        for line in ("picture check state.tintype --dir nowhere", "backup verify backups --dir nowhere"):
             self.assert_fails(line, 4, "unchecked")
             self.assert_has(program(f"{line} --no-strict"), trusted=False)
-            self.assert_has(
-                program(f"{line} --genesis testnet/genesis.json"), ok=True, trusted=True
-            )
+            self.assert_has(program(f"{line} --genesis testnet/genesis.json"), ok=True, trusted=True)
 
 
 class OlderSnapshots(Scene):
@@ -224,18 +169,9 @@ class OlderSnapshots(Scene):
         program("tx transfer alice bob 1")
         undone = self.back_up("undone", 1)
         program("testnet load early")
-        eventually(
-            "the chain is ahead",
-            lambda: program("tx transfer alice bob 2")["height"] > undone,
-        )
+        eventually("the chain is ahead", lambda: program("tx transfer alice bob 2")["height"] > undone)
         self.back_up("backups", 1)
         program("backup verify backups")
         for part in ("manifests", "chunks", "supplements"):
-            shutil.copytree(
-                program.folder / "undone" / part,
-                program.folder / "backups" / part,
-                dirs_exist_ok=True,
-            )
-        self.assertIn(
-            "do not continue", program("backup verify backups", 4)["error"]["message"]
-        )
+            shutil.copytree(program.folder / "undone" / part, program.folder / "backups" / part, dirs_exist_ok=True)
+        self.assertIn("do not continue", program("backup verify backups", 4)["error"]["message"])

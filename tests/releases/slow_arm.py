@@ -25,11 +25,7 @@ class MixedNetwork(unittest.TestCase):
         self.assertEqual(platform.machine(), "x86_64", "this test needs an x86-64 host")
         self.x86 = self.enterContext(sandbox(binary()))
         self.arm = emulated(self.x86, "aarch64", "neoverse-n1")
-        modules = {
-            "counter": example("counter").read_bytes(),
-            "burner": BURNER,
-            "divider": DIVIDER,
-        }
+        modules = {"counter": example("counter").read_bytes(), "burner": BURNER, "divider": DIVIDER}
         self.first_port = self.x86.reserve_ports()
         self.x86(f"testnet --detach --entries 5000 --base-port {self.first_port}")
         for name, code in modules.items():
@@ -49,11 +45,7 @@ class MixedNetwork(unittest.TestCase):
     def take_snapshot(self) -> int:
         height = int(self.x86("snapshot take")["height"])
         eventually(
-            "node3 has it",
-            lambda: (
-                (self.x86.status(ARM_VALIDATOR)["snapshot"] or {}).get("height", 0)
-                >= height
-            ),
+            "node3 has it", lambda: (self.x86.status(ARM_VALIDATOR)["snapshot"] or {}).get("height", 0) >= height
         )
         return height
 
@@ -61,9 +53,7 @@ class MixedNetwork(unittest.TestCase):
         """Syncs a new node from a snapshot, and stops it again."""
         port = joiner.reserve_ports()
         node3 = f"/ip4/127.0.0.1/tcp/{self.first_port + 6}"
-        joiner(
-            f"init --dir {name} --listen /ip4/127.0.0.1/tcp/{port} --http 127.0.0.1:{port + 1} --peer {node3}"
-        )
+        joiner(f"init --dir {name} --listen /ip4/127.0.0.1/tcp/{port} --http 127.0.0.1:{port + 1} --peer {node3}")
         joiner.write(f"{name}/genesis.json", joiner.read("testnet/genesis.json"))
         joiner.configure(name, 'mode = "auto"', 'mode = "snapshot"')
         process = joiner.start_node(name)
@@ -79,9 +69,7 @@ class MixedNetwork(unittest.TestCase):
             self.x86.reach(node, height)
         urls = " ".join(f"--node {self.x86.url(node)}" for node in nodes)
         roots = self.x86(f"verify roots --no-strict --height {height} {urls}")
-        self.assertEqual(
-            [node["root"] for node in roots["nodes"]], [roots["root"]] * len(nodes)
-        )
+        self.assertEqual([node["root"] for node in roots["nodes"]], [roots["root"]] * len(nodes))
 
     def test_an_arm_validator_agrees_with_x86_validators(self) -> None:
         x86 = self.x86
@@ -93,9 +81,7 @@ class MixedNetwork(unittest.TestCase):
         # While node2 is down, every block needs the vote of the ARM validator.
         x86("testnet stop node3")
         arm.start_node(ARM_VALIDATOR)
-        eventually(
-            "the ARM validator is ready", lambda: arm.status(ARM_VALIDATOR)["ready"]
-        )
+        eventually("the ARM validator is ready", lambda: arm.status(ARM_VALIDATOR)["ready"])
         x86("testnet stop node2")
         self.transact(x86, "node1")
         self.transact(arm, "node3")
@@ -113,23 +99,12 @@ class MixedNetwork(unittest.TestCase):
 
         arm.start_node("arm-joiner")
         x86.start_node("x86-joiner")
-        self.assert_equal_roots(
-            [
-                *(f"testnet/node{index}" for index in range(4)),
-                "arm-joiner",
-                "x86-joiner",
-            ]
-        )
-        self.assertEqual(
-            arm("query account bob --node node3")["balance"], balance + 3 * PAYMENTS
-        )
+        self.assert_equal_roots([*(f"testnet/node{index}" for index in range(4)), "arm-joiner", "x86-joiner"])
+        self.assertEqual(arm("query account bob --node node3")["balance"], balance + 3 * PAYMENTS)
         self.assertEqual(arm("program query counter count --node node3")["result"], 3)
 
         # The model `qemu64` has neither AVX nor SHA instructions, so the binary must do without them.
-        for verifier, node in (
-            (arm, "node0"),
-            (emulated(x86, "x86_64", "qemu64"), "node3"),
-        ):
+        for verifier, node in ((arm, "node0"), (emulated(x86, "x86_64", "qemu64"), "node3")):
             ledger = verifier(f"verify ledger {node}")
             self.assertTrue(ledger["ok"], ledger)
             self.assertEqual(ledger["executed_from"], 1)

@@ -42,22 +42,10 @@ class Mirror:
     def start(self) -> None:
         program, self.net = self.world.program, self.world.net
         self.nodes = self.net.outermost()
-        line: list[str | Path] = [
-            program.binary,
-            "--json",
-            "mirror",
-            self.file,
-            "--dir",
-            self.net.front,
-        ]
+        line: list[str | Path] = [program.binary, "--json", "mirror", self.file, "--dir", self.net.front]
         line += CommandOptions.state_memory
-        with (
-            self.log.open("w") as lines,
-            self.file.with_suffix(".log").open("a") as errors,
-        ):
-            self.process = subprocess.Popen(
-                line, env=program.env, stdout=lines, stderr=errors, text=True
-            )
+        with self.log.open("w") as lines, self.file.with_suffix(".log").open("a") as errors:
+            self.process = subprocess.Popen(line, env=program.env, stdout=lines, stderr=errors, text=True)
         program.cleanup.callback(stop, self.process)
 
     def kill(self) -> None:
@@ -70,16 +58,8 @@ class Mirror:
             code = json.loads(lines[-1]).get("error", {}).get("code") if lines else None
             # Like any command, it fails if it reaches no node at its start.
             is_excused = len(lines) == 1 and code in ("unreachable", "not_ready")
-            is_true = (
-                self.is_undone()
-                if code == "chain_went_back"
-                else code == "other_chain" and self.is_far_behind()
-            )
-            expect(
-                is_excused or is_true,
-                Promise.MIRROR,
-                f"the mirror has ended at {self.cursor()}: {lines[-1:]}",
-            )
+            is_true = self.is_undone() if code == "chain_went_back" else code == "other_chain" and self.is_far_behind()
+            expect(is_excused or is_true, Promise.MIRROR, f"the mirror has ended at {self.cursor()}: {lines[-1:]}")
 
     def connect(self) -> closing[sqlite3.Connection]:
         """Only reads, so that a mirror finds the files as its kill has left them."""
@@ -89,14 +69,8 @@ class Mirror:
         if not self.file.exists():
             return None
         with self.connect() as database:
-            has_table = database.execute(
-                "SELECT 1 FROM sqlite_master WHERE name = 'mirror'"
-            ).fetchall()
-            return (
-                database.execute("SELECT height, block_hash FROM mirror").fetchone()
-                if has_table
-                else None
-            )
+            has_table = database.execute("SELECT 1 FROM sqlite_master WHERE name = 'mirror'").fetchall()
+            return database.execute("SELECT height, block_hash FROM mirror").fetchone() if has_table else None
 
     def is_undone(self) -> bool:
         """Whether the chain has gone back behind its last block."""
@@ -108,15 +82,9 @@ class Mirror:
     def is_far_behind(self) -> bool:
         """Whether its last block is neither of the chain that it was started for, nor of the one before."""
         with self.connect() as database:
-            height, chain = database.execute(
-                "SELECT height, chain_id FROM mirror"
-            ).fetchone()
+            height, chain = database.execute("SELECT height, chain_id FROM mirror").fetchone()
         before = self.net.genesis.get("continues")
-        is_earlier = (
-            before
-            and before["chain_id"] != chain
-            and (height <= before["height"] or self.is_undone())
-        )
+        is_earlier = before and before["chain_id"] != chain and (height <= before["height"] or self.is_undone())
         return bool(is_earlier) and may_lack_blocks(self.world)
 
     def copy(self) -> Path:
@@ -129,23 +97,16 @@ class Mirror:
 def true_state(state: Model) -> dict[str, Rows]:
     """What each query must give. Keys are text in SQL, and the root covers their bytes."""
     records = (
-        (
-            space,
-            key.decode(errors="replace").replace("\0", "\ufffd"),
-            *vars(record).values(),
-        )
+        (space, key.decode(errors="replace").replace("\0", "\ufffd"), *vars(record).values())
         for (space, key), record in state.records.items()
         if space in state.spaces
     )
     value = "CAST(coalesce(value, raw_value) AS BLOB)"
     return {
         "address, CAST(balance AS TEXT), nonce FROM accounts": [
-            (address, as_text(balance), state.nonces.get(address, 0))
-            for address, balance in state.balances.items()
+            (address, as_text(balance), state.nonces.get(address, 0)) for address, balance in state.balances.items()
         ],
-        "name, owner, changes FROM spaces": [
-            (name, one.owner, one.changes) for name, one in state.spaces.items()
-        ],
+        "name, owner, changes FROM spaces": [(name, one.owner, one.changes) for name, one in state.spaces.items()],
         f"space, key, {value}, version, writer, written_at, deposit FROM records"
         " WHERE space IN (SELECT name FROM spaces)": list(records),
     }
@@ -155,9 +116,7 @@ def as_text(amount: int) -> str:
     return f"{amount:020}" if amount >= 2**63 else str(amount)
 
 
-def true_history(
-    chain: Chain, heights: set[int], unexecuted: set[int]
-) -> dict[str, Rows]:
+def true_history(chain: Chain, heights: set[int], unexecuted: set[int]) -> dict[str, Rows]:
     """Of a block that it could not execute, a mirror has no fees, and only transfers as movements."""
     transactions: Rows = []
     movements: Rows = []
@@ -165,37 +124,13 @@ def true_history(
     for id, one in chain.executed.items():
         if one.height in heights:
             place, is_known = (one.height, one.index), one.height not in unexecuted
-            its = [
-                moved
-                for moved in one.effect.movements
-                if is_known or moved.kind == "transfer"
-            ]
-            fee = (
-                sum(moved.amount for moved in its if moved.kind == "fee")
-                if is_known
-                else None
-            )
-            transactions.append(
-                (
-                    *place,
-                    id,
-                    one.transaction.sender,
-                    one.effect.outcome == "applied",
-                    fee,
-                )
-            )
-            movements += [
-                (*place, number, *moved[:3], as_text(moved.amount))
-                for number, moved in enumerate(its)
-            ]
-            events += [
-                (*place, number, str(data))
-                for number, data in enumerate(one.effect.events)
-            ]
+            its = [moved for moved in one.effect.movements if is_known or moved.kind == "transfer"]
+            fee = sum(moved.amount for moved in its if moved.kind == "fee") if is_known else None
+            transactions.append((*place, id, one.transaction.sender, one.effect.outcome == "applied", fee))
+            movements += [(*place, number, *moved[:3], as_text(moved.amount)) for number, moved in enumerate(its)]
+            events += [(*place, number, str(data)) for number, data in enumerate(one.effect.events)]
     return {
-        "height, hash FROM blocks": [
-            (height, chain.blocks[height].hash) for height in heights
-        ],
+        "height, hash FROM blocks": [(height, chain.blocks[height].hash) for height in heights],
         "height, tx_index, id, sender, failure IS NULL, fee FROM transactions WHERE role = 'user'": transactions,
         "height, tx_index, number, kind, sender, recipient, CAST(amount AS TEXT) FROM movements": movements,
         "height, tx_index, number, data FROM events": events,
@@ -205,20 +140,13 @@ def true_history(
 def may_lack_blocks(world: World) -> bool:
     """Whether a node may have lacked a block, now or earlier."""
     nodes = world.net.nodes
-    return world.first_block > 1 or any(
-        world.first_block_of(n) > 1 or n.backfills() for n in nodes
-    )
+    return world.first_block > 1 or any(world.first_block_of(n) > 1 or n.backfills() for n in nodes)
 
 
-def has_undone_rows(
-    world: World, database: sqlite3.Connection, lacking: set[int]
-) -> bool:
+def has_undone_rows(world: World, database: sqlite3.Connection, lacking: set[int]) -> bool:
     """Whether the chain has gone back behind a block that a gap follows. No node can show that to a mirror."""
     rows = database.execute("SELECT height, hash FROM blocks")
-    return any(
-        height + 1 in lacking and hash != world.chain.blocks[height].hash
-        for height, hash in rows
-    )
+    return any(height + 1 in lacking and hash != world.chain.blocks[height].hash for height, hash in rows)
 
 
 def compare_tables(world: World, mirror: Mirror) -> bool:
@@ -226,33 +154,16 @@ def compare_tables(world: World, mirror: Mirror) -> bool:
     with mirror.connect() as database:
         database.execute("BEGIN")
         (height,) = database.execute("SELECT height FROM mirror").fetchone()
-        gaps = database.execute(
-            "SELECT first_height, last_height, lacks FROM gaps"
-        ).fetchall()
+        gaps = database.execute("SELECT first_height, last_height, lacks FROM gaps").fetchall()
         world.note(f"  the mirror has block {height}, and the gaps {gaps}")
-        expect(
-            not gaps or may_lack_blocks(world),
-            Promise.MIRROR,
-            f"all nodes have all blocks, but it lacks {gaps}",
-        )
+        expect(not gaps or may_lack_blocks(world), Promise.MIRROR, f"all nodes have all blocks, but it lacks {gaps}")
         lacking, unexecuted = (
-            {
-                at
-                for first, last, lacks in gaps
-                if lacks == kind
-                for at in range(first, last + 1)
-            }
+            {at for first, last, lacks in gaps if lacks == kind for at in range(first, last + 1)}
             for kind in ("blocks", "movements")
         )
         world.chain.advance()
         is_undone = has_undone_rows(world, database, lacking)
-        history = (
-            {}
-            if is_undone
-            else true_history(
-                world.chain, set(range(1, height + 1)) - lacking, unexecuted
-            )
-        )
+        history = {} if is_undone else true_history(world.chain, set(range(1, height + 1)) - lacking, unexecuted)
         for query, rows in (true_state(world.chain.states[height]) | history).items():
             said, truth = Counter(database.execute(f"SELECT {query}")), Counter(rows)
             why = f"`{query}` at {height} adds {list(said - truth)!s:.350}, and lacks {list(truth - said)!s:.350}"
@@ -261,20 +172,10 @@ def compare_tables(world: World, mirror: Mirror) -> bool:
 
 
 def verify(world: World, file: Path) -> tuple[int, Any]:
-    code, answer = command(
-        world.program, "mirror", "verify", file, "--dir", world.net.front
-    )
+    code, answer = command(world.program, "mirror", "verify", file, "--dir", world.net.front)
     is_checked = not answer.get("unchecked") or may_lack_blocks(world)
-    expect(
-        is_checked,
-        Promise.MIRROR,
-        f"all nodes have all blocks, but `mirror verify` says {answer}",
-    )
-    expect(
-        code or not answer["unchecked"],
-        Promise.MIRROR,
-        f"`mirror verify` passes with {answer}",
-    )
+    expect(is_checked, Promise.MIRROR, f"all nodes have all blocks, but `mirror verify` says {answer}")
+    expect(code or not answer["unchecked"], Promise.MIRROR, f"`mirror verify` passes with {answer}")
     return code, answer
 
 
@@ -286,37 +187,19 @@ def edit_and_verify(world: World, file: Path) -> None:
         only = "WHERE length(key) < 100 AND length(raw_key) = 0" * (table == "records")
         found = database.execute(f"SELECT {', '.join(key)} FROM {table} {only}")
         # The condition below is SQL only where Python needs no escapes.
-        if not (
-            rows := [cells for cells in found if not set(repr(cells)) & set('\\"')]
-        ):
+        if not (rows := [cells for cells in found if not set(repr(cells)) & set('\\"')]):
             return
         cells = world.random.choice(rows)
-        row = " AND ".join(
-            f"{name} = {cell!r}" for name, cell in zip(key, cells, strict=True)
-        )
-        changes = {
-            "edited": f"UPDATE {table} SET {column} = {wrong}",
-            "missing": f"DELETE FROM {table}",
-        }
+        row = " AND ".join(f"{name} = {cell!r}" for name, cell in zip(key, cells, strict=True))
+        changes = {"edited": f"UPDATE {table} SET {column} = {wrong}", "missing": f"DELETE FROM {table}"}
         difference = world.random.choice(list(changes))
         world.note(f"  {changes[difference]} WHERE {row}")
         database.execute(f"{changes[difference]} WHERE {row}")
     code, answer = verify(world, file)
-    named = [
-        (one["table"], one["row"], one["difference"])
-        for one in answer.get("differences", ())
-    ]
+    named = [(one["table"], one["row"], one["difference"]) for one in answer.get("differences", ())]
     is_named = code == NOT_VERIFIED and named == [(table, row, difference)]
-    gaps = [
-        gap
-        for gap in answer.get("unchecked", ())
-        if gap["lacks"] == "blocks" or table == "movements"
-    ]
-    expect(
-        is_named or cells[0] in heights_in(gaps),
-        Promise.MIRROR,
-        f"{table} has {row} {difference}, but: {answer}",
-    )
+    gaps = [gap for gap in answer.get("unchecked", ()) if gap["lacks"] == "blocks" or table == "movements"]
+    expect(is_named or cells[0] in heights_in(gaps), Promise.MIRROR, f"{table} has {row} {difference}, but: {answer}")
 
 
 def judge_mirror(world: World) -> bool:
@@ -324,19 +207,12 @@ def judge_mirror(world: World) -> bool:
     world.settle()
     mirror, height = world.kept["mirror"], world.chain.height
     # After a restore or a rollback, its operator starts it again with the new nodes.
-    if (
-        not set(mirror.nodes) & set(world.net.nodes)
-        or mirror.process.poll() is not None
-    ):
+    if not set(mirror.nodes) & set(world.net.nodes) or mirror.process.poll() is not None:
         mirror.kill()
         mirror.start()
 
     def has_answered() -> bool:
-        return (
-            mirror.process.poll() is not None
-            or (mirror.cursor() or (0,))[0] >= height
-            and not mirror.is_undone()
-        )
+        return mirror.process.poll() is not None or (mirror.cursor() or (0,))[0] >= height and not mirror.is_undone()
 
     wait(Promise.MIRROR, f"the mirror has block {height}, or stops", has_answered)
     if mirror.process.poll() is not None:
@@ -344,21 +220,11 @@ def judge_mirror(world: World) -> bool:
         world.note(f"  the mirror has stopped at {mirror.cursor()}")
         lines = mirror.log.read_text()
         is_told = "chain_went_back" in lines or "other_chain" in lines
-        expect(
-            is_told,
-            Promise.MIRROR,
-            f"the mirror ends on a calm network: {lines[-400:]}",
-        )
+        expect(is_told, Promise.MIRROR, f"the mirror ends on a calm network: {lines[-400:]}")
         return False
     if not compare_tables(world, mirror):
-        is_told = (
-            "mirror into a new database" in mirror.file.with_suffix(".log").read_text()
-        )
-        expect(
-            is_told,
-            Promise.MIRROR,
-            "the mirror has undone rows below a gap, and does not warn",
-        )
+        is_told = "mirror into a new database" in mirror.file.with_suffix(".log").read_text()
+        expect(is_told, Promise.MIRROR, "the mirror has undone rows below a gap, and does not warn")
         mirror.kill()
         return False
     code, answer = verify(world, mirror.file)

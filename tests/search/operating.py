@@ -74,21 +74,10 @@ def heal_all(world: World) -> None:
     def is_decided() -> bool:
         world.chain.advance()
         state, orders = world.chain.upcoming(), world.orders
-        waiting = [
-            order
-            for order in orders.open()
-            if order.signed and state.admits(order.signed)
-        ]
-        return all(
-            orders.may_be_dropped(order, world.chain.height) for order in waiting
-        )
+        waiting = [order for order in orders.open() if order.signed and state.admits(order.signed)]
+        return all(orders.may_be_dropped(order, world.chain.height) for order in waiting)
 
-    wait(
-        Promise.WAITED,
-        "all accepted transactions are decided",
-        is_decided,
-        NOTICE_SECONDS,
-    )
+    wait(Promise.WAITED, "all accepted transactions are decided", is_decided, NOTICE_SECONDS)
     for order in world.orders.open():
         for node in world.running():
             if order.signed and (answer := node.get(f"transactions/{order.signed.id}")):
@@ -111,18 +100,11 @@ def restart(world: World) -> None:
     for node in nodes:
         world.net.end(node, "kill")
     for node in nodes:
-        if (
-            files := sorted(node.folder.glob("scratch/*"))
-        ) and world.random.random() < 0.5:
+        if (files := sorted(node.folder.glob("scratch/*"))) and world.random.random() < 0.5:
             file, is_deleted = world.random.choice(files), world.random.random() < 0.5
-            world.note(
-                f"{'delete' if is_deleted else 'cut'} scratch/{file.name} of {node.name}"
-            )
+            world.note(f"{'delete' if is_deleted else 'cut'} scratch/{file.name} of {node.name}")
             file.unlink() if is_deleted else os.truncate(file, file.stat().st_size // 2)
-        for folder in [
-            *node.folder.glob("wal"),
-            *node.folder.glob("snapshots/manifests"),
-        ]:
+        for folder in [*node.folder.glob("wal"), *node.folder.glob("snapshots/manifests")]:
             (folder / ".Trashes").mkdir(exist_ok=True)
         world.net.start(node)
 
@@ -143,11 +125,7 @@ def prunes(node: Node) -> bool:
 
 @step(1.5, lambda world: not all(map(prunes, world.running())))
 def prune(world: World) -> None:
-    limit_blocks(
-        world,
-        world.random.choice([node for node in world.running() if not prunes(node)]),
-        "keep_blocks = 8",
-    )
+    limit_blocks(world, world.random.choice([node for node in world.running() if not prunes(node)]), "keep_blocks = 8")
 
 
 def limit_blocks(world: World, node: Node, limit: str) -> None:
@@ -163,10 +141,7 @@ def limit_blocks(world: World, node: Node, limit: str) -> None:
 @step(1, lambda world: world.running())
 def limit_memory(world: World) -> None:
     """The states of the search take some kilobytes, so the larger budgets are outgrown later."""
-    node, budget = (
-        a_node(world, "running"),
-        world.random.choice((1, 10_000, 40_000, 1 << 30)),
-    )
+    node, budget = a_node(world, "running"), world.random.choice((1, 10_000, 40_000, 1 << 30))
     world.note(f"{node.name} has {budget} bytes for its state")
     world.net.end(node, "stop")
     file = node.folder / "tintype.toml"
@@ -182,28 +157,10 @@ def may_join(world: World) -> bool:
 
 @step(1.5, lambda world: may_join(world) and world.net.is_testnet)
 def join(world: World) -> None:
-    options = world.random.choice(
-        (
-            [],
-            ["--sync", "snapshot"],
-            ["--sync", "blocks"],
-            ["--backfill"],
-            ["--no-backfill"],
-        )
-    )
+    options = world.random.choice(([], ["--sync", "snapshot"], ["--sync", "blocks"], ["--backfill"], ["--no-backfill"]))
     name = world.new_folder(world.random.choice(("a", "z"))).name
     world.note(f"testnet add {name} {' '.join(options)}")
-    succeed(
-        world.program,
-        "testnet",
-        "add",
-        name,
-        *options,
-        "--timeout",
-        100,
-        "--dir",
-        world.net.home,
-    )
+    succeed(world.program, "testnet", "add", name, *options, "--timeout", 100, "--dir", world.net.home)
     world.net.add(testnet_node(world.net.home / name, world.net.layout))
     world.close_libraries()
 
@@ -218,30 +175,16 @@ def join_and_leave(world: World) -> None:
     drop_blocks(world, "remove", name)
     code, pending = command(world.program, "query", "pending", "--dir", home)
     asked = [node["name"] for node in pending.get("nodes", ())]
-    expect(
-        code == 0 and name not in asked,
-        Promise.HEALTH,
-        f"{name} is still there: {pending!s:.500}",
-    )
+    expect(code == 0 and name not in asked, Promise.HEALTH, f"{name} is still there: {pending!s:.500}")
     for one in pending["transactions"]:
-        expect(
-            one["id"] not in world.chain.executed,
-            Promise.READ,
-            f"{one['id']} is committed, and still pending",
-        )
+        expect(one["id"] not in world.chain.executed, Promise.READ, f"{one['id']} is committed, and still pending")
 
 
 def drop_blocks(world: World, verb: str, name: str, *options: object) -> None:
     """Runs `testnet remove` or `resync`, which may refuse only if no other node of the testnet has all blocks."""
     words = ["testnet", verb, name, *options, "--dir", world.net.home]
-    others = [
-        node
-        for node in world.running()
-        if node.is_in_testnet and node.name != name and not prunes(node)
-    ]
-    has_copy = any(
-        (node.get("status") or {}).get("earliest_block") == 1 for node in others
-    )
+    others = [node for node in world.running() if node.is_in_testnet and node.name != name and not prunes(node)]
+    has_copy = any((node.get("status") or {}).get("earliest_block") == 1 for node in others)
     code, answer = command(world.program, *words)
     if code:
         is_right = answer["error"]["code"] == "still_needed" and not has_copy
@@ -251,29 +194,13 @@ def drop_blocks(world: World, verb: str, name: str, *options: object) -> None:
 
 def outside_node(world: World, folder: Path, only_peers: Sequence[Node] = ()) -> Node:
     """Creates a node with a folder of its own, at the edge of the network unless it gets `only_peers`."""
-    options = addresses(
-        world.program.reserve_ports(),
-        [node.port for node in only_peers or world.net.gateways()],
-    )
+    options = addresses(world.program.reserve_ports(), [node.port for node in only_peers or world.net.gateways()])
     options += ["--no-discovery"] * bool(only_peers)
-    succeed(
-        world.program,
-        "init",
-        "--genesis",
-        world.net.genesis_file,
-        *options,
-        "--dir",
-        folder,
-    )
+    succeed(world.program, "init", "--genesis", world.net.genesis_file, *options, "--dir", folder)
     return Node(folder, False, Role.OUTER)
 
 
-@step(
-    1,
-    lambda world: (
-        may_join(world) and (world.is_calm() or not world.chain.state.access.is_private)
-    ),
-)
+@step(1, lambda world: may_join(world) and (world.is_calm() or not world.chain.state.access.is_private))
 def join_from_outside(world: World) -> None:
     node = outside_node(world, world.new_folder("outside"))
     world.note(f"{node.name} joins with a folder of its own")
@@ -287,20 +214,10 @@ def join_from_outside(world: World) -> None:
 def join_by_invitation(world: World) -> None:
     """The first attempt is killed at some point. Afterwards, the node's folder knows all validators."""
     world.settle()
-    program, host, folder = (
-        world.program,
-        world.random.choice(world.net.gateways()),
-        world.new_folder("invited"),
-    )
+    program, host, folder = world.program, world.random.choice(world.net.gateways()), world.new_folder("invited")
     world.note(f"{folder.name} joins with an invitation of {host.name}")
     line = succeed(program, "invite", "--dir", host.folder)["invitation"]
-    words = [
-        "join",
-        line,
-        *addresses(program.reserve_ports(), []),
-        "--dir",
-        str(folder),
-    ]
+    words = ["join", line, *addresses(program.reserve_ports(), []), "--dir", str(folder)]
     killed = program.spawn(" ".join(words))
     wait(Promise.LIVE, f"{folder.name} has a key", (folder / "process.lock").exists)
     time.sleep(world.random.random() / 3)
@@ -308,18 +225,10 @@ def join_by_invitation(world: World) -> None:
     killed.wait()
     node = Node(folder, False, Role.OUTER)
     if world.chain.state.access.is_private:
-        expect(
-            not (folder / "genesis.json").exists(),
-            Promise.CLOSED,
-            f"{node.name} has the genesis",
-        )
+        expect(not (folder / "genesis.json").exists(), Promise.CLOSED, f"{node.name} has the genesis")
         admit(world, node)
     joined = succeed(program, *words)
-    expect(
-        joined["chain_id"] == world.net.chain_id,
-        Promise.LIVE,
-        f"{node.name} has joined {joined}",
-    )
+    expect(joined["chain_id"] == world.net.chain_id, Promise.LIVE, f"{node.name} has joined {joined}")
     has_past = (folder / "past").exists() or not (host.folder / "past").exists()
     expect(has_past, Promise.LIVE, f"{node.name} lacks the past")
     node.read_links()
@@ -327,20 +236,12 @@ def join_by_invitation(world: World) -> None:
     world.close_libraries()
 
     def knows_validators() -> bool:
-        code, roots = command(
-            program, "verify", "roots", "--no-strict", "--dir", folder
-        )
-        known = roots.get("nodes", []) + roots.get("others", []) * (
-            world.net.layout is not Layout.MESH
-        )
+        code, roots = command(program, "verify", "roots", "--no-strict", "--dir", folder)
+        known = roots.get("nodes", []) + roots.get("others", []) * (world.net.layout is not Layout.MESH)
         validators = [one for one in known[1:] if one.get("validator", True)]
         return not code and len(validators) == len(world.chain.state.validators[2])
 
-    wait(
-        Promise.LIVE,
-        f"{node.name} compares itself with the validators",
-        knows_validators,
-    )
+    wait(Promise.LIVE, f"{node.name} compares itself with the validators", knows_validators)
 
 
 def dismiss(world: World, node: Node) -> None:
@@ -354,21 +255,10 @@ def dismiss(world: World, node: Node) -> None:
 
 def forget_accepted(node: Node, orders: list[Order]) -> None:
     for order in orders:
-        order.accepted = {
-            name: at
-            for name, at in order.accepted.items()
-            if name not in (node.name, SOME_NODE)
-        }
+        order.accepted = {name: at for name, at in order.accepted.items() if name not in (node.name, SOME_NODE)}
 
 
-@step(
-    1.5,
-    lambda world: (
-        world.is_calm()
-        and world.net.is_testnet
-        and len(world.chain.state.validators[0]) > 3
-    ),
-)
+@step(1.5, lambda world: world.is_calm() and world.net.is_testnet and len(world.chain.state.validators[0]) > 3)
 def resync(world: World) -> None:
     world.settle()
     node = world.random.choice(world.net.known_in(world.net.home))
@@ -376,24 +266,12 @@ def resync(world: World) -> None:
         world.note(f"testnet resync {node.name}")
         drop_blocks(world, "resync", node.name, "--timeout", 100)
         notices = (node.get("status") or {}).get("notices", ())
-        expect(
-            "a gap" not in str(notices),
-            Promise.HISTORY,
-            f"{node.name} still wants its old blocks: {notices}",
-        )
+        expect("a gap" not in str(notices), Promise.HISTORY, f"{node.name} still wants its old blocks: {notices}")
 
 
-@step(
-    1,
-    lambda world: (
-        world.is_calm()
-        and any(world.has_quorum(without=node) for node in world.net.nodes[1:])
-    ),
-)
+@step(1, lambda world: world.is_calm() and any(world.has_quorum(without=node) for node in world.net.nodes[1:]))
 def skew_clock(world: World) -> None:
-    node = world.random.choice(
-        [node for node in world.net.nodes if world.has_quorum(without=node)]
-    )
+    node = world.random.choice([node for node in world.net.nodes if world.has_quorum(without=node)])
     world.net.end(node, "stop")
     node.clock = world.random.choice((-300, 300))
     world.note(f"the clock of {node.name} is off by {node.clock} s")
@@ -405,50 +283,25 @@ def expect_health(world: World, is_healthy: bool, why: str, *line: object) -> No
 
     def agrees() -> bool:
         code, document = command(world.program, *line)
-        problems = [
-            node["problems"]
-            for node in document.get("nodes", ())
-            if node.get("problems")
-        ]
-        last[:] = [
-            problems
-            or [check for check in document.get("checks", ()) if not check["ok"]]
-        ]
+        problems = [node["problems"] for node in document.get("nodes", ()) if node.get("problems")]
+        last[:] = [problems or [check for check in document.get("checks", ()) if not check["ok"]]]
         return (code == 0) == is_healthy
 
     try:
         wait(Promise.HEALTH, "", agrees, NOTICE_SECONDS * (2 if is_healthy else 1))
     except Broken:
-        expect(
-            False,
-            Promise.HEALTH,
-            f"`{line[0]}` {'fails' if is_healthy else 'passes'} with {why}: {last}",
-        )
+        expect(False, Promise.HEALTH, f"`{line[0]}` {'fails' if is_healthy else 'passes'} with {why}: {last}")
 
 
 @step(2.5, lambda world: world.running())
 def check_health(world: World) -> None:
     net, faulty = world.net, world.faulty()
-    why = (
-        ", ".join(f"{node.name} {node.state}, {node.clock} s off" for node in faulty)
-        or "no fault"
-    )
+    why = ", ".join(f"{node.name} {node.state}, {node.clock} s off" for node in faulty) or "no fault"
     world.note(f"status and doctor, with {why}")
     expect_health(world, not faulty, why, "status", "--dir", net.desk)
     # A node that is merely stopped is no fault of its folder.
-    for node in (
-        [node for node in faulty if node.state != "stopped"]
-        if faulty
-        else [a_node(world, "running")]
-    ):
-        expect_health(
-            world,
-            not faulty,
-            why,
-            "doctor",
-            "--dir",
-            net.home if node.is_in_testnet else node.folder,
-        )
+    for node in [node for node in faulty if node.state != "stopped"] if faulty else [a_node(world, "running")]:
+        expect_health(world, not faulty, why, "doctor", "--dir", net.home if node.is_in_testnet else node.folder)
 
 
 @step(1, lambda world: world.is_calm())
