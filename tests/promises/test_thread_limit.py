@@ -4,6 +4,7 @@ import os
 import re
 import shutil
 import subprocess
+import time
 import unittest
 from contextlib import ExitStack
 from dataclasses import replace
@@ -83,11 +84,20 @@ class ThreadLimit(unittest.TestCase):
         self.tintype("testnet down")
         node = self.limited(1000).spawn("node --dir testnet/node0", "node.log")
         eventually("it runs", lambda: self.tintype("tx transfer alice bob 5"))
+        # Tokio ends a blocking thread after ten idle seconds.
+        time.sleep(12)
 
         def logs(threads, text):
             subprocess.run([*self.alone, "prlimit", f"--pid={node.pid}", f"--nproc={threads}:"], check=True)
             eventually(f"it logs `{text}`", lambda: text in (self.tintype.folder / "node.log").read_text())
 
         logs(10, "10 for this user (`ulimit -u`)")
+        self.assertIn("cannot start threads", "".join(self.tintype.status("testnet/node0")["problems"]))
+        # Another thread writes a block of this size, if there is one.
+        puts = [{"kind": "put", "space": "notes", "key": f"{number}", "value": "x" * 4000} for number in range(10)]
+        self.tintype.write("batch.json", puts)
+        self.tintype("tx space create notes")
+        self.assertEqual(self.tintype("tx batch batch.json")["status"], "committed")
+        self.tintype("snapshot take")
         logs(1000, "a problem is solved")
         self.assertEqual(self.tintype("tx transfer alice bob 5")["status"], "committed")

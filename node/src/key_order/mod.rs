@@ -172,7 +172,8 @@ impl KeyOrders {
             // The sender ends first, so a request that sees no end can rely on `Sorting`.
             let (own, sender) = (Sorting(own), sender);
             let _ = sender.send(orders.find(&own.0, (space, records), &range, limit));
-        })?;
+        })
+        .map_err(|error| io::Error::other(format!("cannot start a thread to sort: {error}")))?;
         let found = answer.recv_timeout(WAIT).or_else(|error| {
             // With this lock, the thread cannot end between the last look and the mark.
             let mut is_late = lock(&asked.is_late);

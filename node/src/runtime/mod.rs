@@ -46,7 +46,7 @@ use serve::{ExitReason, FolderThreads, serve};
 use services::banned_peers::BannedPeers;
 use std::{thread::JoinHandle, time::Duration};
 use storage::recovery::recover_fetched;
-use threads::lock;
+use threads::{lock, reserve::RuntimeWithReserve};
 use tokio::sync::watch;
 
 /// How many files a node may open: twice what its connections, streams and folder need.
@@ -66,6 +66,8 @@ pub fn run(dir: &NodeDir, change: impl Fn(&mut Config)) -> Result<(), NodeError>
 fn run_until_signal(dir: &NodeDir, change: &dyn Fn(&mut Config)) -> Result<(), NodeError> {
     allow_many_files();
     start_shared_pool()?;
+    // Starts the thread for queries of programs, which the system may refuse later.
+    let _ = ledger::program::vm::trial(|| ());
     // Bind before replaying blocks, which can take seconds. The socket stays open when the node starts over, so that no other process
     // takes the address.
     let http = listen(&dir.config()?)?;
@@ -164,8 +166,9 @@ fn run_again_and_again(
         // Each run has its own async runtime. Shutting it down drops what still uses the node's parts, which the next run opens anew.
         // The network has one thread: a second one costs more in wake-ups than it saves.
         let (runtime, api) = (
-            async_runtime(1, "network")?,
-            async_runtime(threads::api_threads(threads::verifying_threads()), "http")?,
+            async_runtime(1, "network").map(RuntimeWithReserve::new)?,
+            async_runtime(threads::api_threads(threads::verifying_threads()), "http")
+                .map(RuntimeWithReserve::new)?,
         );
         let mut stop = stopping.clone();
         let stopped = async move {
@@ -179,7 +182,7 @@ fn run_again_and_again(
             Err(source) => Err(NodeError::os("cannot share the HTTP socket")(source)),
         };
         for runtime in [api, runtime] {
-            runtime.shutdown_timeout(Duration::from_secs(2));
+            runtime.shut_down(Duration::from_secs(2));
         }
         let ended = ended?;
         let starts_over = ended.reason == ExitReason::StartOver;

@@ -11,7 +11,7 @@ use std::{io, sync::RwLock, thread};
 pub const HELP: &str = "raise the limit (`docker run --pids-limit`, `TasksMax=` in systemd, or `ulimit -u`), or run fewer nodes";
 
 /// The threads of a node beside its pools, nine of them in sled. About five only run now and then.
-const FIXED_THREADS: usize = 32;
+const FIXED_THREADS: usize = 35;
 /// The threads of [`check`] only wait.
 const STACK_BYTES: usize = 64 << 10;
 

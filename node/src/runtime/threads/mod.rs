@@ -3,6 +3,7 @@
 pub mod background;
 pub mod clock;
 pub mod limit;
+pub mod reserve;
 pub mod work_queue;
 
 use std::{

@@ -100,23 +100,25 @@ impl DiskJournal {
         self.finish_commit()?;
         let is_overlapped = bytes.len() >= self.overlapped_bytes_min;
         let (log, syncs) = (Arc::clone(&self.log), self.log_syncs.clone());
-        let write = move || {
+        let write = Arc::new(move || {
             let mut log = lock(&log);
             log.append(height, &hash.into(), &bytes)
                 .map_err(|e| failed(&e))?;
             timed(syncs.as_ref(), || log.sync())
-        };
+        });
         self.waited = Duration::ZERO;
-        if !is_overlapped {
-            let begun = Instant::now();
-            write()?;
-            self.waited = begun.elapsed();
-            return self.forget_records_of(height);
+        if is_overlapped {
+            let (writer, write) = (thread::Builder::new(), Arc::clone(&write));
+            // At a limit on threads, the replica waits for the disk itself.
+            if let Ok(writer) = writer.name("block-writer".into()).spawn(move || write()) {
+                self.writing = Some((height, writer));
+                return Ok(());
+            }
         }
-        let writer = thread::Builder::new().name("block-writer".into());
-        let unstarted = |error| JournalError(format!("cannot start a thread: {error}"));
-        self.writing = Some((height, writer.spawn(write).map_err(unstarted)?));
-        Ok(())
+        let begun = Instant::now();
+        write()?;
+        self.waited = begun.elapsed();
+        self.forget_records_of(height)
     }
 
     fn forget_records_of(&mut self, height: Height) -> Result<(), JournalError> {
