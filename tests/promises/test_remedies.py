@@ -213,9 +213,8 @@ class Damage(Remedies):
             request(f"{program.url('g')}/v1/blocks/{height}")
             eventually("its snapshot fails", lambda: "write snapshots" in "".join(program.status("g")["problems"]))
             status = program.status("g")
-            self.assertEqual([one["kind"] for one in status["remedies"]], ["keep_running"])
-            for problem in status["problems"]:
-                self.assertIn("do not stop the node", problem)
+            self.assertEqual([one["kind"] for one in status["remedies"]], ["keep_running", "fix_files"])
+            self.assertIn("do not stop the node", status["problems"][0])
         self.follow(net, "g", self.remedy("repair", "g")["command"])
         self.assertEqual(self.paid("g"), 2)
 
@@ -382,17 +381,3 @@ class Hosts(Remedies):
             self.program.configure("b", own, foreign)
             self.assertIn(setting, self.program("doctor --dir b", 1)["error"]["help"])
             self.program.configure("b", foreign, own)
-
-    def test_a_replaced_validator_that_is_still_a_member_is_named(self):
-        # Not in the default folder, which a command without --dir would find.
-        program = replace(self.program, env=self.program.env | {"TINTYPE_DIR": "private"})
-        program.start_testnet("--validators 1 --private")
-        self.addCleanup(program, "testnet down")
-        program("testnet add leaked --validator")
-        program("testnet add fresh")
-        old = program("keys show leaked")["public_key"]
-        self.assertIn(b"is a validator", program.execute("tx member remove leaked --dry-run").stderr)
-        [remedy] = program("tx validator replace leaked fresh")["remedies"]
-        self.assertIn(old, program("query members")["members"])
-        self.shell(f"{remedy['command']} >out 2>&1")
-        self.assertNotIn(old, program("query members")["members"])

@@ -163,6 +163,25 @@ def damage_running_node(world: World) -> None:
     recover(Operator(world), world.chain.height)
 
 
+@step(0.4, World.is_calm)
+def damage_snapshots(world: World) -> None:
+    """A bit changes in each chunk of a running node. Its next start must still find a snapshot."""
+    world.settle()
+    node = world.random.choice(world.net.nodes)
+    before = node.get("status")["snapshot"]
+    if not before:
+        return
+    world.note(f"a bit changes in each chunk of {node.name}, which then stops")
+    world.net.pause(node)
+    for file in node.folder.glob("snapshots/chunks/" + "?" * 64):
+        flip_bits(file, file.stat().st_size // 2, 1)
+    world.net.resume(node)
+    world.net.end(node, "stop")
+    recover(Operator(world), world.chain.height)
+    after = node.get("status")["snapshot"]
+    expect(after and after["height"] >= before["height"], Promise.REMEDY, f"{node.name} has lost its snapshot")
+
+
 @step(0.8, World.is_calm)
 def fill_disk(world: World) -> None:
     world.settle()

@@ -20,7 +20,7 @@ mod tests;
 pub use facts::{
     AnswerFacts, Facts, FolderFault, FolderFaultKind, NodeFacts, RuntimeFacts, SignerFacts,
 };
-pub use obstacle::{Observations, obstacle};
+pub use obstacle::{NoSnapshot, Observations, obstacle};
 
 use api_types::{Remedy, RemedyKind as Kind, TestnetFault};
 use ledger::units::TimestampMs;
@@ -69,6 +69,10 @@ pub fn diagnose(facts: &Facts) -> Diagnosis {
         diagnosis.withdraw(&[Kind::StartValidators]);
         diagnosis.advise(Kind::Reconnect);
     }
+    let is_unsaved = |remedy: &Remedy| remedy.kind == Kind::KeepRunning;
+    if diagnosis.remedies.iter().any(is_unsaved) {
+        diagnosis.withdraw(&STOP_THE_NODE);
+    }
     diagnosis.remedies.sort_by_key(|remedy| remedy.kind);
     diagnosis.remedies.dedup();
     diagnosis
@@ -76,6 +80,20 @@ pub fn diagnose(facts: &Facts) -> Diagnosis {
 
 /// Each of these remedies does harm if the chain has continued without this node.
 pub const FOR_STALLED_CHAIN: [Kind; 3] = [Kind::VoteFrom, Kind::SignerVoteFrom, Kind::Restore];
+
+/// Each of these remedies ends the node's process, and with it a state that is only in memory.
+const STOP_THE_NODE: [Kind; 10] = [
+    Kind::SwitchKey,
+    Kind::JoinNewChain,
+    Kind::UpdateProgram,
+    Kind::Restart,
+    Kind::FromBackup,
+    Kind::Rejoin,
+    Kind::Repair,
+    Kind::Resync,
+    Kind::VoteFrom,
+    Kind::Restore,
+];
 
 impl Diagnosis {
     fn advise(&mut self, kind: Kind) {

@@ -6,6 +6,14 @@ use std::time::Duration;
 /// How long a node searches for peers before it reports that it finds none.
 const PATIENCE: Duration = Duration::from_secs(4);
 
+/// Why a node cannot get a snapshot that it needs.
+#[derive(Clone, Debug)]
+pub enum NoSnapshot {
+    /// The operator must name another trusted block.
+    NeedsTrust(String),
+    Other(String),
+}
+
 #[derive(Clone, Debug, Default)]
 pub struct Observations {
     pub waited: Duration,
@@ -26,8 +34,7 @@ pub struct Observations {
     pub is_sole_validator: bool,
     /// Whether this node has had no block for a long time.
     pub is_stalled: bool,
-    /// Why this node cannot get a snapshot that it needs.
-    pub no_snapshot: Option<String>,
+    pub no_snapshot: Option<NoSnapshot>,
     /// Whether it executes blocks. A new node, or one that follows only some spaces, waits only for a snapshot.
     pub executes_blocks: bool,
     /// The height of the next block that this node needs.
@@ -41,6 +48,17 @@ pub struct Observations {
 }
 
 impl Observations {
+    /// Whether only a snapshot lets this node continue, for which it must trust another block.
+    pub(super) const fn needs_trust(&self) -> bool {
+        matches!(self.no_snapshot, Some(NoSnapshot::NeedsTrust(_)))
+            && !(self.executes_blocks && self.has_next)
+    }
+
+    fn why_no_snapshot(&self) -> Option<String> {
+        let (NoSnapshot::NeedsTrust(why) | NoSnapshot::Other(why)) = self.no_snapshot.as_ref()?;
+        Some(why.clone())
+    }
+
     pub(super) const fn is_shut_out(&self) -> bool {
         self.refused_key.is_some() && self.peers == 0
     }
@@ -76,8 +94,7 @@ pub fn obstacle(observed: &Observations) -> Option<String> {
     }
     if observed.is_sole_validator && !observed.is_left_behind {
         return observed
-            .no_snapshot
-            .clone()
+            .why_no_snapshot()
             .filter(|_| !observed.executes_blocks);
     }
     if observed.waited < PATIENCE {
@@ -103,8 +120,8 @@ pub fn obstacle(observed: &Observations) -> Option<String> {
 /// Why a node with peers gets no blocks from them.
 fn no_blocks(observed: &Observations) -> Option<String> {
     let next = observed.next;
-    match &observed.no_snapshot {
-        Some(why) if !observed.executes_blocks => Some(why.clone()),
+    match observed.why_no_snapshot() {
+        Some(why) if !observed.executes_blocks => Some(why),
         Some(why) if !observed.has_next => {
             Some(format!("no peer has block {next} any more, and {why}"))
         }
@@ -172,7 +189,7 @@ mod tests {
             &observed,
             "no peer has block 7 any more, and none offers a snapshot",
         );
-        observed.no_snapshot = Some("its clock is wrong".into());
+        observed.no_snapshot = Some(NoSnapshot::Other("its clock is wrong".into()));
         assert_mentions(
             &observed,
             "no peer has block 7 any more, and its clock is wrong",
@@ -185,6 +202,6 @@ mod tests {
         observed.is_left_behind = false;
         assert_eq!(obstacle(&observed), None, "blocks come");
         observed.executes_blocks = false;
-        assert_eq!(obstacle(&observed), observed.no_snapshot);
+        assert_eq!(obstacle(&observed), observed.why_no_snapshot());
     }
 }

@@ -1,11 +1,17 @@
 //! The problems and remedies that follow from what a running node observes.
 
-use super::{DIVERGED, Diagnosis, facts::RuntimeFacts, obstacle::obstacle, signer};
+use super::{DIVERGED, Diagnosis, STOP_THE_NODE, facts::RuntimeFacts, obstacle::obstacle, signer};
 use crate::replica::NotVoting;
 use api_types::{Remedy, RemedyKind as Kind};
 
+const UNSAVED: &str = "this node's files are damaged, and its memory may hold the only copy of the \
+                       state: do not stop the node before it has saved its state";
+
 impl Diagnosis {
     pub(super) fn add_runtime(&mut self, node: &RuntimeFacts) {
+        if node.has_unsaved_state {
+            self.add(UNSAVED, Kind::KeepRunning);
+        }
         // All other problems would follow from either of these, and blame healthy nodes.
         if let Some(problem) = &node.needs_upgrade {
             return self.add(problem, Kind::UpdateProgram);
@@ -54,9 +60,8 @@ impl Diagnosis {
             self.advise(Kind::SwitchKey);
         } else if network.is_shut_out() {
             self.advise(Kind::AddMember);
-        } else if let Some(why) = &obstacle {
-            // A reason that names this option needs another trusted block.
-            if network.undialable.is_some() || why.contains("--trust") {
+        } else if obstacle.is_some() {
+            if network.undialable.is_some() || network.needs_trust() {
                 self.advise(Kind::FixFiles);
             }
             self.advise(Kind::Reconnect);
@@ -148,16 +153,11 @@ impl Diagnosis {
     fn add_jobs(&mut self, node: &RuntimeFacts) {
         for (problem, kind) in &node.failing_jobs {
             let mut problem = problem.clone();
-            // Most of the jobs' texts advise a restart.
-            if node.has_unsaved_state {
+            if node.has_unsaved_state && STOP_THE_NODE.contains(kind) {
                 problem.push_str(". But do not stop the node before it has saved its state");
             }
             let is_ending = *kind == Kind::AcceptHole && node.is_backfilling;
             self.add(problem, if is_ending { Kind::Wait } else { *kind });
-        }
-        if node.has_unsaved_state {
-            self.withdraw(&[Kind::Restart, Kind::Repair, Kind::Resync]);
-            self.advise(Kind::KeepRunning);
         }
     }
 }

@@ -91,7 +91,7 @@ fn a_stopped_node_is_told_to_start_only_if_it_can() {
 #[test]
 fn each_situation_of_a_running_node_has_its_problem_and_remedies() {
     assert_eq!(diagnose(&running(|_| ())), Diagnosis::default());
-    let table: [Situation; 14] = [
+    let table: [Situation; 15] = [
         (
             |node| {
                 cut_off(node);
@@ -182,6 +182,14 @@ fn each_situation_of_a_running_node_has_its_problem_and_remedies() {
         (
             |node| {
                 node.failing_jobs = vec![("damaged".into(), Repair)];
+                node.has_unsaved_state = true;
+            },
+            "do not stop",
+            &[KeepRunning],
+        ),
+        (
+            |node| {
+                node.needs_upgrade = Some("too old".into());
                 node.has_unsaved_state = true;
             },
             "do not stop",

@@ -22,14 +22,17 @@ fn failing_jobs_are_problems_until_they_work_again_and_the_node_stays_ready() {
         fs::create_dir(&sizes).ok()
     });
     net.wait_for_problem(0, "cannot store the sizes of snapshots");
-    let aside = dir.path().join("aside");
-    fs::rename(&manifests, &aside).unwrap();
+    // The node would create a missing folder again.
+    wait_for("a link that leads nowhere", || {
+        let _ = fs::remove_dir_all(&manifests);
+        std::os::unix::fs::symlink("nowhere", &manifests).ok()
+    });
     net.wait_for_problem(0, "cannot remove old snapshots");
     let status = net.wait_for_problem(0, "cannot write snapshots");
     assert_eq!(status["ready"], true, "{status}");
 
     fs::remove_dir(&sizes).unwrap();
-    fs::rename(&aside, &manifests).unwrap();
+    fs::remove_file(&manifests).unwrap();
     wait_for("no problem", || {
         net.status(0)?["problems"]
             .as_array()?

@@ -149,9 +149,9 @@ fn damage_on_disk_is_found_before_anybody_asks_for_the_snapshot() {
             let _ = fs::write(chunk.unwrap().path(), b"damaged");
         }
         let problems = net.status(0)?["problems"].clone();
-        problems.as_array()?.first()?.as_str().map(str::to_owned)
+        problems.as_array()?.last()?.as_str().map(str::to_owned)
     });
-    assert!(problem.contains("snapshots"), "{problem}");
+    assert!(problem.contains("snapshot"), "{problem}");
     net.stop();
 }
 
@@ -257,8 +257,10 @@ fn damage_on_disk_is_found_before_anybody_asks_for_the_chunk() {
     wait_for("the damaged chunk to be set aside", || {
         names(&dir, "damaged").contains(&chunk).then_some(())
     });
-    assert_eq!(listed(&net), [0; 0], "its snapshot must not be offered");
+    wait_for("the repair", || (listed(&net).len() == 1).then_some(()));
     net.stop();
+    let (height, blocks) = replayed(&dir);
+    assert_eq!(blocks, height - newest(&dir).height().0);
 }
 
 #[test]

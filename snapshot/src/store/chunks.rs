@@ -108,7 +108,7 @@ impl Store {
     ///
     /// # Errors
     /// [`StoreError::NoChunk`] if it is not stored; [`StoreError::Damaged`] if its file is damaged. A damaged file is
-    /// set aside, with the manifests that need it.
+    /// set aside, and the snapshots that need it become incomplete.
     pub fn load_chunk(&self, manifest: &Manifest, chunk: &Part) -> Result<VerifiedChunk> {
         let id = ChunkId(chunk.hash);
         let loaded = self.chain(&id)?.load(manifest, chunk);
@@ -136,6 +136,27 @@ impl Store {
         let id = ChunkId(chunk.hash);
         let checked = self.chain(&id)?.check();
         checked.map_err(|error| self.on_read_error(error, id))
+    }
+
+    /// Like [`Self::check_chunk`], for a caller that can replace the chunk. So damage is no error,
+    /// and includes a file that the disk cannot read.
+    pub(super) fn drop_if_damaged(&self, chunk: &Part) -> Result<()> {
+        let id = ChunkId(chunk.hash);
+        let error = match self.check_chunk(chunk) {
+            Err(error) if self.has_chunk(&id) => error,
+            _ => return Ok(()),
+        };
+        let (StoreError::Io { path, source, .. }, true) = (&error, error.is_bad_medium()) else {
+            return Err(error);
+        };
+        let whole = self.chain(&id)?.whole;
+        let unreadable = if *path == self.chunk_path(&whole) {
+            whole
+        } else {
+            id
+        };
+        self.on_damaged_file(unreadable, path.clone(), source.to_string())?;
+        Ok(())
     }
 
     /// Encodes a chunk of a snapshot for a peer. If the peer has the chunk `base`, this returns a patch on it if one is
@@ -217,7 +238,12 @@ impl Store {
     fn on_read_error(&self, error: ReadError, wanted: ChunkId) -> StoreError {
         let UnreadableChunk { id, path, what } = match error {
             ReadError::Unreadable(unreadable) => unreadable,
-            ReadError::Store(error) => return error,
+            ReadError::Store(error) => {
+                if error.is_bad_medium() {
+                    self.index().report(error.to_string());
+                }
+                return error;
+            }
         };
         let corrected = match what {
             None => self.on_missing_file(id, &path),
@@ -230,14 +256,14 @@ impl Store {
         corrected.err().unwrap_or(StoreError::NoChunk(wanted))
     }
 
-    /// Sets a damaged chunk aside, with every manifest that needs it. Returns the error for the caller.
+    /// Sets a damaged chunk aside, and withdraws the snapshots that need it. Returns the error for the caller.
     fn on_damaged_file(&self, id: ChunkId, path: PathBuf, what: String) -> Result<StoreError> {
         let mut index = self.index();
         let is_whole = matches!(index.locations.get(&id), Some(ChunkLocation::Whole { .. }));
-        if !index.locations.remove(&id) {
+        if !index.locations.remove(&[id]) {
             return Ok(StoreError::NoChunk(id));
         }
-        self.drop_incomplete_manifests(&mut index, "it needs a damaged chunk")?;
+        self.withdraw_incomplete(&mut index)?;
         if !is_whole {
             // The other patches in the file are intact, so the file stays.
             index.report(format!(
@@ -254,23 +280,9 @@ impl Store {
     fn on_missing_file(&self, id: ChunkId, path: &Path) -> Result<()> {
         let mut index = self.index();
         // If retention has removed the chunk since the caller's lookup, the index knows already.
-        if index.locations.remove(&id) {
+        if index.locations.remove(&[id]) {
             index.report(format!("{}: the file is missing", path.display()));
-            self.drop_incomplete_manifests(&mut index, "it needs a missing chunk")?;
-        }
-        Ok(())
-    }
-
-    fn drop_incomplete_manifests(&self, index: &mut Index, what: &str) -> Result<()> {
-        let incomplete: Vec<_> = index
-            .manifests
-            .iter()
-            .filter(|(_, m)| index.count_missing(m) > 0)
-            .map(|(key, _)| *key)
-            .collect();
-        for key in incomplete {
-            index.remove(&key);
-            self.set_aside(index, &self.manifest_path(&key.1), what)?;
+            self.withdraw_incomplete(&mut index)?;
         }
         Ok(())
     }
@@ -278,9 +290,11 @@ impl Store {
     pub(super) fn set_aside(&self, index: &mut Index, path: &Path, what: &str) -> Result<PathBuf> {
         let name = path.file_name().unwrap_or_default();
         let aside = self.inner.dir.join("damaged").join(name);
-        if path.exists() {
-            rename(path, &aside)?;
+        if !path.exists() {
+            index.report(format!("{}: {what}", path.display()));
+            return Ok(aside);
         }
+        rename(path, &aside)?;
         let report = format!(
             "{}: {what}; set aside as {}",
             path.display(),

@@ -4,7 +4,7 @@
 //! has all that the upper nodes of the tree need. A node starts so ([`Store::load_deferred`]). To read a few entries of an old state, not even
 //! the files are checked first ([`Store::open_state`]).
 
-use super::{Pin, Store, StoreError, error::Result};
+use super::{Pin, Store, StoreError, error::Result, repair::CHECKED_TOGETHER};
 use crate::manifest::Manifest;
 use ledger::state::tree::{Part, PartSource, StateMemory, Subtree, Tree};
 use rayon::{
@@ -31,8 +31,6 @@ const READ_INTERVAL: Duration = Duration::from_millis(200);
 /// The most bytes that are checked before a start, which takes a few seconds. Damage in the rest of
 /// a larger snapshot shows when its chunk is read.
 const CHECKED_BYTES_MAX: u64 = 1 << 30;
-/// One file for each lane of the widest vectors.
-const CHECKED_TOGETHER: usize = 16;
 
 /// The chunks of a snapshot of which some may not be loaded yet. Their files are kept while this exists.
 #[must_use = "the chunks' files are kept only while this exists"]

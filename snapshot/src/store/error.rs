@@ -59,6 +59,15 @@ pub enum StoreError {
     Join { id: ManifestId, source: JoinError },
 }
 
+impl StoreError {
+    /// Whether the disk or the file system has lost the content. ZFS and Btrfs report a flipped bit so.
+    pub(super) fn is_bad_medium(&self) -> bool {
+        /// The same number on Linux and macOS.
+        const EIO: i32 = 5;
+        matches!(self, Self::Io { source, .. } if source.raw_os_error() == Some(EIO))
+    }
+}
+
 impl From<ledger::store::StoreError> for StoreError {
     fn from(error: ledger::store::StoreError) -> Self {
         use ledger::store::StoreError::Io;
@@ -90,7 +99,7 @@ fn help(error: &io::Error) -> &'static str {
             "give the user that runs the node write access"
         }
         io::ErrorKind::NotFound => "check that no other process changes this folder",
-        _ => "check the disk, then start the node again",
+        _ => "check the disk",
     }
 }
 

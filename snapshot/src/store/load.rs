@@ -11,7 +11,7 @@ impl Store {
     /// Loads the state of a snapshot.
     ///
     /// # Errors
-    /// [`StoreError::Damaged`] if a chunk's file is damaged. It is set aside, with the manifests that need it. The
+    /// [`StoreError::Damaged`] if a chunk's file is damaged. It is set aside, and the snapshot becomes incomplete. The
     /// caller can load an older snapshot, or fetch the chunk again.
     pub fn load(&self, manifest: &Manifest) -> Result<Tree> {
         let _pin = self.pin(manifest.chunk_ids());

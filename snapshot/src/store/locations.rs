@@ -143,9 +143,12 @@ impl ChunkLocations {
         self.chunks.insert(id, location);
     }
 
-    /// Removes a chunk from the index, with all patches that depend on it. Returns whether it was there.
-    pub(super) fn remove(&mut self, id: &ChunkId) -> bool {
-        let existed = self.chunks.remove(id).is_some();
+    /// Removes chunks from the index, with all patches that depend on them. Returns whether any was there.
+    pub(super) fn remove(&mut self, ids: &[ChunkId]) -> bool {
+        let mut existed = false;
+        for id in ids {
+            existed |= self.chunks.remove(id).is_some();
+        }
         if existed {
             self.remove_orphaned_patches();
         }

@@ -4,6 +4,7 @@
 //! DIR/manifests/ID    the manifest of a snapshot     DIR/sync/target    the manifest of the sync in progress
 //! DIR/chunks/ID       a whole chunk                  DIR/damaged/       damaged files, kept for inspection
 //! DIR/patches/ID      the patches of a snapshot      DIR/parts/ID       the manifest of a partial snapshot
+//! DIR/incomplete/ID   the manifest of a snapshot that has lost a file
 //! ```
 //! File names are hashes in hex that this node computed. No name ever comes from a peer. Each file, and each patch, has
 //! a checksum.
@@ -23,7 +24,8 @@
 //!   crash every snapshot is either complete, or unneeded and removed at the next start.
 //! - Retention depends only on the stored manifests, the target of a sync, and the [`Pin`]s of running work.
 //! - Damaged and misplaced files are never served: each read checks the checksum, and each load the subtree's hash.
-//!   Damaged files are set aside, together with the manifests that need them, and [`Store::take_damage_reports`] reports them.
+//!   Damaged files are set aside, and [`Store::take_damage_reports`] reports them. The snapshots that need them wait
+//!   for [`Store::repair`].
 //!
 //! # Cost
 //! Each whole chunk takes a file. All files of a snapshot are synced together, before its manifest is written. In
@@ -39,6 +41,7 @@ mod load;
 mod locations;
 mod partial;
 mod patches;
+mod repair;
 mod retention;
 mod versions;
 mod writer;
@@ -52,6 +55,7 @@ pub use error::{Result, StoreError};
 pub use inspect::{Inspector, LoadError, StoredManifests};
 pub use partial::PartialSnapshot;
 use partial::StoredPartial;
+use repair::INCOMPLETE;
 use retention::Pinned;
 pub use retention::{Pin, RemovalReport};
 pub use versions::SupportedFolder;
@@ -80,7 +84,15 @@ const TARGET: &str = "target";
 const BARRIER: &str = "this-data-needs-a-newer-program.new";
 /// The last protocol version that needs no [`BARRIER`].
 const BARRIER_AFTER: u32 = 5;
-const FOLDERS: [&str; 6] = ["manifests", "chunks", "patches", "parts", "sync", "damaged"];
+const FOLDERS: [&str; 7] = [
+    "manifests",
+    INCOMPLETE,
+    "chunks",
+    "patches",
+    "parts",
+    "sync",
+    "damaged",
+];
 
 /// The chunk store of one folder. Clones share it, and all methods may be called from any thread.
 #[derive(Clone, Debug)]
@@ -110,6 +122,8 @@ struct Index {
     removing: BTreeSet<ChunkId>,
     manifests: BTreeMap<(Height, ManifestId), Arc<Manifest>>,
     listed: Listed,
+    /// The snapshots that have lost a file. Their other chunks stay.
+    incomplete: BTreeMap<(Height, ManifestId), Arc<Manifest>>,
     target: Option<UntrustedManifest>,
     partial: Option<StoredPartial>,
     pins: BTreeMap<u64, Pinned>,
@@ -130,7 +144,7 @@ const DAMAGE_MAX: usize = 1_000;
 
 impl Store {
     /// Opens the store in a folder, and creates the folder if necessary. Removes the leftovers of interrupted writes,
-    /// and sets aside manifests that are damaged or incomplete.
+    /// and sets aside damaged manifests.
     /// Fails before it changes anything if a newer program wrote one of the files.
     pub fn open(dir: &Path) -> Result<Self> {
         Self::open_supported(&SupportedFolder::check(dir)?)
@@ -157,23 +171,27 @@ impl Store {
         for (name, path) in hashes_in(&dir.join("manifests"))? {
             let id = ManifestId(name);
             match store.read_manifest_file(&path, id)? {
-                ManifestFile::Valid(manifest) if index.count_missing(&manifest) == 0 => {
-                    index.insert(manifest);
-                }
                 ManifestFile::Valid(manifest) => {
-                    let what = format!(
-                        "{} of its chunks are missing",
-                        index.count_missing(&manifest)
-                    );
-                    store.set_aside(&mut index, &path, &what)?;
+                    let missing = index.count_missing(&manifest);
+                    if missing > 0 {
+                        let path = path.display();
+                        index.report(format!("{path}: {missing} of its chunks are missing"));
+                    }
+                    index.insert(manifest);
                 }
                 ManifestFile::Unusable(what) => {
                     store.set_aside(&mut index, &path, &what)?;
                 }
             }
         }
+        store.withdraw_incomplete(&mut index)?;
+        store.read_incomplete(&mut index)?;
         store.read_partial(&mut index)?;
         drop(index);
+        // The complete snapshots are usable either way.
+        if let Err(error) = store.recheck_incomplete() {
+            store.index().report(error.to_string());
+        }
         if let Some(target) = store.read_sync_target()? {
             store.index().target = Some(target);
         }
@@ -242,6 +260,8 @@ impl Store {
         disk::write(&path, &manifest.encode(), Durable::Yes)?;
         fsync_dir(&self.inner.dir.join("manifests"))?;
         index.insert(Arc::new(manifest.clone()));
+        // If this fails, their chunks only stay until the next snapshot.
+        let _ = self.drop_replaced(&mut index, manifest);
         Ok(())
     }
 

@@ -64,6 +64,7 @@ impl Store {
                 Durable::Yes,
             )?;
             fsync_dir(&self.partial_dir())?;
+            self.drop_replaced(&mut index, manifest)?;
             index.partial = Some(StoredPartial {
                 ids: chunks.iter().map(|chunk| ChunkId(chunk.hash)).collect(),
                 manifest: Arc::clone(manifest),

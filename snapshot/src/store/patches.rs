@@ -48,7 +48,7 @@ pub(super) struct PatchFile {
 }
 
 /// The location of a patch in its file.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Record {
     pub id: ChunkId,
     /// The chunk that the patch applies to.

@@ -140,6 +140,10 @@ impl Store {
     /// Removes patch files without any needed patch, and rewrites those of which more than half is unneeded.
     fn compact(&self) -> Result<()> {
         let mut index = self.index();
+        // The index omits the patches on a lost chunk, but they are needed if its file comes back.
+        if !index.incomplete.is_empty() {
+            return Ok(());
+        }
         let live = index.locations.live_bytes();
         let files: Vec<(ManifestId, u64)> = index
             .locations
@@ -171,7 +175,8 @@ impl Index {
     /// All chunks that manifests, the partial snapshot, a sync or pins need, including the chunks that their patches
     /// depend on.
     fn needed(&self) -> HashSet<ChunkId> {
-        let kept = self.manifests.values().flat_map(|m| m.chunk_ids());
+        let kept = self.manifests.values().chain(self.incomplete.values());
+        let kept = kept.flat_map(|m| m.chunk_ids());
         let pinned = self.pins.values().flat_map(|pin| pin.ids.iter().copied());
         let target = self.target.iter().flat_map(|target| target.chunk_ids());
         let partial = self

@@ -4,7 +4,7 @@
 //! the checksum decides whether that is damage. Damage and failed reads are left to the store.
 
 use super::{
-    TARGET,
+    INCOMPLETE, TARGET,
     disk::{self, Content, NEWER_BYTES_MAX},
     locations::hashes_in,
     patches,
@@ -31,6 +31,7 @@ impl SupportedFolder {
     pub fn check(dir: &Path) -> Result<Self, StoreError> {
         let manifest = |path: &Path| find_newer(path, newer_version);
         check_each(&dir.join("manifests"), manifest)?;
+        check_each(&dir.join(INCOMPLETE), manifest)?;
         check_each(&dir.join("parts"), manifest)?;
         let target = dir.join("sync").join(TARGET);
         StoreError::refuse_newer(&target, manifest(&target))?;

@@ -1,6 +1,6 @@
 //! Gathers from the owners of a node's state what [`diagnose`] needs.
 
-use super::{Health, has_unsaved_state};
+use super::{Health, saving::has_unsaved_state};
 use crate::{
     diagnosis::{
         Diagnosis, Facts, FolderFault, FolderFaultKind, NodeFacts, Observations, RuntimeFacts,

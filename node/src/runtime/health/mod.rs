@@ -4,23 +4,24 @@ mod facts;
 mod figures;
 mod folder;
 mod notices;
+mod saving;
 mod stalled;
 #[cfg(test)]
 mod tests;
 
 pub use folder::{StartFiles, faults_of_stopped};
+pub use saving::save_before_exit;
 
 use super::{
-    chain_view::{ChainView, Tip},
+    chain_view::Tip,
     lock,
     monitoring::{
         clocks::block_in_future,
         jobs::{Job, Jobs},
     },
     services::Services,
-    snapshots::SnapshotService,
     storage::recovery::damage::Hole,
-    threads::clock::now,
+    threads::{clock::now, limit},
 };
 use crate::{
     diagnosis::obstacle,
@@ -35,8 +36,8 @@ use std::{
 };
 
 const CHECK_EVERY: Duration = Duration::from_millis(500);
-/// The pause after a snapshot that has failed.
-const SAVE_AGAIN_AFTER: Duration = Duration::from_secs(10);
+/// The pause between the repeats of a write that has failed.
+const RETRY_EVERY: Duration = Duration::from_secs(10);
 /// A validator that does not vote for this long needs help. One that was wiped usually votes again after a few seconds.
 const NOT_VOTING_MIN: Duration = Duration::from_secs(10);
 
@@ -64,15 +65,32 @@ pub async fn watch(services: &Services) -> Infallible {
     }
 }
 
-/// If tokio cannot start a blocking thread, the work waits without an error until new work comes.
 fn check_threads(jobs: &Jobs) {
-    jobs.report(Job::StartThreads, tasks::spawn_thread("check", || ()));
-    drop(tasks::spawn_blocking(|| ()));
+    let started = tasks::spawn_thread("check", || ());
+    let explain = |_| format!("{}; {}", limit::describe(), limit::HELP);
+    jobs.report(Job::StartThreads, started.map_err(explain));
+}
+
+/// Repeats the failed writes whose owners would otherwise wait for new data, which may never come.
+fn retry_failed_writes(services: &Services) {
+    if services.jobs.is_failing(Job::StoreAccepted) {
+        // The result goes to the job.
+        let _ = services.transactions.store(services.chain.latest(), &[]);
+    }
+    if services.jobs.is_failing(Job::StoreApprovals) {
+        services.upgrades.save_again();
+    }
+    services.evidence.store_again();
 }
 
 /// Notices what the operator does to the folder, until the task is aborted.
 pub async fn watch_folder(services: &Arc<Services>, mut files: StartFiles) {
+    let mut retried_at = Instant::now();
     loop {
+        let is_retry_due = retried_at.elapsed() >= RETRY_EVERY;
+        if is_retry_due {
+            retried_at = Instant::now();
+        }
         let shared = Arc::clone(services);
         // On a blocking thread, so that a slow disk does not hold up the network.
         let checked = tasks::spawn_blocking(move || {
@@ -85,33 +103,18 @@ pub async fn watch_folder(services: &Arc<Services>, mut files: StartFiles) {
                 Hole::check(&files.dir, shared.chain.first_block(), &shared.jobs);
             }
             shared.evidence.refresh(&shared.absence.validators());
+            if is_retry_due {
+                retry_failed_writes(&shared);
+            }
             files
         });
         match checked.await {
             Ok(same) => files = same,
             Err(error) => return services.jobs.fails(Job::Thread("folder"), error),
         }
-        save_state_after_damage(&services.chain, &services.snapshots).await;
+        saving::save_state_after_damage(&services.chain, &services.snapshots).await;
         tokio::time::sleep(CHECK_EVERY).await;
     }
-}
-
-/// Takes a snapshot if the next start could not rebuild the state, which may exist nowhere else.
-async fn save_state_after_damage(chain: &ChainView, snapshots: &SnapshotService) {
-    if has_unsaved_state(chain, snapshots)
-        && let Some((state, head)) = chain.newest_certified()
-        && snapshots.take_now(state, head).await.is_err()
-    {
-        tokio::time::sleep(SAVE_AGAIN_AFTER).await;
-    }
-}
-
-/// Whether a restart may lose the state. A disk that has damaged one block may have damaged
-/// later ones, which nobody has read yet.
-fn has_unsaved_state(chain: &ChainView, snapshots: &SnapshotService) -> bool {
-    let saved = || snapshots.newest().map(|newest| newest.height);
-    let noticed_at = chain.damage_noticed_at();
-    noticed_at.is_some() && noticed_at > saved()
 }
 
 /// Reads what the owners of a node's state know about its health, at one height.

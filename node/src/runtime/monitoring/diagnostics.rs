@@ -1,6 +1,7 @@
 //! What this node has observed while connecting to the chain. Explains to the operator why the node cannot follow it.
 
 use super::clocks::ValidatorClocks;
+use crate::diagnosis::NoSnapshot;
 use crate::runtime::lock;
 use ledger::{hash::BlockHash, light::Checkpoint, store::disk, units::Height};
 use serde::{Deserialize, Serialize};
@@ -76,7 +77,7 @@ pub struct Diagnostics {
     /// Whether a restore has marked the folder since the node started.
     is_replaced: AtomicBool,
     /// Why this node cannot get a snapshot that it needs, as the end of a sentence.
-    no_snapshot: Mutex<Option<String>>,
+    no_snapshot: Mutex<Option<NoSnapshot>>,
 }
 
 impl Diagnostics {
@@ -155,12 +156,17 @@ impl Diagnostics {
         }
     }
 
-    pub fn no_snapshot(&self) -> Option<String> {
+    pub fn no_snapshot(&self) -> Option<NoSnapshot> {
         lock(&self.no_snapshot).clone()
     }
 
     /// Records why this node cannot get a snapshot that it needs, as the end of a sentence. `None` if it has one, or needs none.
     pub fn set_no_snapshot(&self, why: Option<&str>) {
-        *lock(&self.no_snapshot) = why.map(str::to_owned);
+        *lock(&self.no_snapshot) = why.map(|why| NoSnapshot::Other(why.into()));
+    }
+
+    /// Like [`Self::set_no_snapshot`], for a reason that another trusted block ends.
+    pub fn set_needs_trust(&self, why: &str) {
+        *lock(&self.no_snapshot) = Some(NoSnapshot::NeedsTrust(why.into()));
     }
 }

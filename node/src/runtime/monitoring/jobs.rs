@@ -4,10 +4,7 @@
 //! is one of the status's `problems` until the job works again. It does not end the node's
 //! readiness: the node still follows the chain.
 
-use crate::{
-    runtime::threads::{limit, lock},
-    tasks,
-};
+use crate::{runtime::threads::lock, tasks};
 use api_types::RemedyKind;
 use futures_util::FutureExt;
 use ledger::store::StoreError;
@@ -21,8 +18,13 @@ use std::{
     thread::JoinHandle,
 };
 
-const DISK: &str = "Check the disk and the node's folder";
-const RESTART: &str = "Check the disk, and restart the node";
+/// What ends the failure of a job, as a type and in words.
+type Fix = (RemedyKind, &'static str);
+
+/// For a job that tries again by itself. A restart would only hide its problem for a while.
+const DISK: Fix = (RemedyKind::FixFiles, "The node tries again by itself");
+/// For a job that has ended, and that the next start resumes from the block log.
+const RESTART: Fix = (RemedyKind::Restart, "Fix the cause, and restart the node");
 
 /// Work that a node does beside following the chain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,6 +35,7 @@ pub enum Job {
     KeepUpWithSnapshots,
     RemoveSnapshots,
     VerifySnapshots,
+    RepairSnapshot,
     StoreSnapshotSizes,
     SaveKeyOrder,
     WriteIndex,
@@ -65,27 +68,34 @@ pub enum Job {
 }
 
 impl Job {
-    fn remedy(self) -> RemedyKind {
-        match (self, self.texts().1) {
-            (Self::KeepBlocksIntact, _) => RemedyKind::Repair,
-            (Self::FillHole, _) => RemedyKind::AcceptHole,
-            (Self::KeepDiskFree, _) => RemedyKind::FreeSpace,
-            // These try again only when they have something new to write, which may be never.
-            (Self::Thread(_), _) | (_, RESTART | DISK) => RemedyKind::Restart,
-            (Self::KeepUpWithSnapshots | Self::StartThreads, _) => RemedyKind::Inspect,
-            _ => RemedyKind::FixFiles,
-        }
-    }
-
     /// What fails, and what the operator can do.
-    const fn texts(self) -> (&'static str, &'static str) {
+    const fn describe(self) -> (&'static str, Fix) {
+        use RemedyKind::{AcceptHole, FixFiles, FreeSpace, Inspect, Repair, Restart};
         match self {
-            Self::Thread(_) => ("has lost a thread", "Restart the node, and report this bug"),
-            Self::StartThreads => ("cannot start threads", limit::HELP),
+            Self::Thread(_) => (
+                "has lost a thread",
+                (Restart, "Restart the node, and report this bug"),
+            ),
+            Self::StartThreads => (
+                "cannot start threads",
+                (
+                    Inspect,
+                    "The node runs on, but may be slower and cannot fetch a snapshot",
+                ),
+            ),
             Self::WriteSnapshots => ("cannot write snapshots", DISK),
-            Self::KeepUpWithSnapshots => ("skips snapshots", "Check the load of the disk"),
+            Self::KeepUpWithSnapshots => {
+                ("skips snapshots", (Inspect, "Check the load of the disk"))
+            }
             Self::RemoveSnapshots => ("cannot remove old snapshots", DISK),
-            Self::VerifySnapshots => ("has set damaged snapshots aside", DISK),
+            Self::VerifySnapshots => (
+                "has found damage in its snapshots",
+                (
+                    Inspect,
+                    "The node repairs the newest one by itself, but its disk may be failing",
+                ),
+            ),
+            Self::RepairSnapshot => ("cannot repair its newest snapshot", DISK),
             Self::StoreSnapshotSizes => ("cannot store the sizes of snapshots", DISK),
             Self::StoreNodes => ("cannot store the addresses of other nodes", DISK),
             Self::SaveKeyOrder => ("cannot save the key order of large spaces", DISK),
@@ -99,32 +109,50 @@ impl Job {
             Self::Prune => ("cannot remove old blocks", DISK),
             Self::KeepToLimit => (
                 "keeps more than `ledger.keep_bytes`",
-                "Raise it, or lower `snapshots.keep` or the chain's `snapshot_interval`",
+                (
+                    FixFiles,
+                    "Raise it, or lower `snapshots.keep` or the chain's `snapshot_interval`",
+                ),
             ),
             Self::Backfill => ("cannot fetch more of the older blocks", RESTART),
-            Self::ReadBlocks => ("cannot read its block log", RESTART),
-            Self::KeepBlocksIntact => ("cannot read its block log", "Start it once with --repair"),
-            Self::FillHole => ("has a gap in its history", "Check the disk"),
+            Self::ReadBlocks => (
+                "cannot read its block log",
+                (FixFiles, "This ends with the next successful read"),
+            ),
+            Self::KeepBlocksIntact => (
+                "cannot read its block log",
+                (Repair, "Start it once with --repair"),
+            ),
+            Self::FillHole => ("has a gap in its history", (AcceptHole, "Check the disk")),
             Self::StoreAccepted => ("cannot make accepted transactions durable", DISK),
             Self::StorePictured => ("cannot keep the file `pictured`, which exports need", DISK),
             Self::StoreEvidence => ("cannot store evidence of double signing", DISK),
             Self::StoreEvidenceHeights => ("cannot save the file `evidence.json`", DISK),
-            Self::KeepStartFiles => ("would not start again as it is", "Put the right file back"),
+            Self::KeepStartFiles => (
+                "would not start again as it is",
+                (FixFiles, "Put the right file back"),
+            ),
             Self::StoreApprovals => ("cannot store the approvals of an upgrade", DISK),
-            Self::StoreValidators => ("cannot store a validator set", DISK),
+            Self::StoreValidators => ("cannot store a validator set", RESTART),
             Self::StoreCharts => ("cannot save the metrics of the last hour", DISK),
             Self::StoreOutages => ("cannot save the list of outages", DISK),
             Self::ReadPast => (
                 "cannot read the folder `past`",
-                "Copy it from another node, and restart this one",
+                (FixFiles, "Copy it from another node, and restart this one"),
             ),
             Self::KeepDiskFree => (
                 "is running out of disk space",
-                "A node stops when its disk is full: free some space, or limit `ledger.keep_bytes`",
+                (
+                    FreeSpace,
+                    "A node stops when its disk is full: free some space, or limit `ledger.keep_bytes`",
+                ),
             ),
             Self::FollowSpaces => (
                 "follows a space that does not exist",
-                "Check `sync.spaces` and --space, or create the space",
+                (
+                    FixFiles,
+                    "Check `sync.spaces` and --space, or create the space",
+                ),
             ),
         }
     }
@@ -154,14 +182,8 @@ impl Jobs {
     }
 
     fn record_problem(&self, job: Job, cause: &dyn Display) {
-        let (what, help) = job.texts();
-        let mut problem = format!("this node {what}: {cause}");
-        if limit::is_cause_of(&problem) {
-            problem = format!("this node {what}: {}; {}", limit::describe(), limit::HELP);
-        } else if !problem.contains("check the disk") {
-            // The errors of the stores bring this advice along.
-            problem = format!("{problem}. {help}");
-        }
+        let (what, (_, help)) = job.describe();
+        let problem = format!("this node {what}: {cause}. {help}");
         let before = lock(&self.0).insert(job, problem.clone());
         if before.as_ref() != Some(&problem) {
             tracing::error!("{problem}");
@@ -175,6 +197,10 @@ impl Jobs {
         }
     }
 
+    pub fn is_failing(&self, job: Job) -> bool {
+        lock(&self.0).contains_key(&job)
+    }
+
     /// A sentence for each job that fails.
     pub fn problems(&self) -> Vec<String> {
         lock(&self.0).values().cloned().collect()
@@ -184,7 +210,7 @@ impl Jobs {
     pub fn failing(&self) -> Vec<(String, RemedyKind)> {
         let jobs = lock(&self.0);
         jobs.iter()
-            .map(|(job, problem)| (problem.clone(), job.remedy()))
+            .map(|(job, problem)| (problem.clone(), job.describe().1.0))
             .collect()
     }
 
@@ -247,6 +273,20 @@ mod tests {
             matches!(&problems[..], [one] if one.contains("last hour: second")),
             "{problems:?}"
         );
+    }
+
+    #[test]
+    fn only_a_job_that_has_ended_asks_for_a_restart() {
+        let remedy = |job: Job| {
+            let jobs = Jobs::default();
+            jobs.fails(job, "a cause");
+            jobs.failing()[0].1
+        };
+        assert_eq!(remedy(Job::WriteIndex), RemedyKind::Restart);
+        assert_eq!(remedy(Job::VerifySnapshots), RemedyKind::Inspect);
+        for job in [Job::WriteSnapshots, Job::StoreAccepted, Job::ReadBlocks] {
+            assert_eq!(remedy(job), RemedyKind::FixFiles);
+        }
     }
 
     #[tokio::test]

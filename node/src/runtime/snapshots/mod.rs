@@ -13,9 +13,11 @@ mod key_saver;
 mod leases;
 mod old_states;
 mod queue;
+mod repair;
 pub mod scratch;
 mod serving;
 mod sweep_pace;
+mod writer;
 
 use super::{
     lock,
@@ -24,7 +26,6 @@ use super::{
         metrics::SnapshotFigures,
     },
     movement_log::MovementLog,
-    threads::background,
 };
 use crate::{
     config::{NodeDir, Snapshots as Limits},
@@ -32,7 +33,6 @@ use crate::{
     key_order::KeyOrders,
 };
 use ::snapshot::{
-    chunk::ChunkId,
     manifest::{LoadedSnapshot, Manifest},
     store::{RemovalReport, Store, StoreError, write_snapshot},
 };
@@ -52,13 +52,13 @@ use ledger::{
 use old_states::OldStates;
 use p2p::Peer;
 use queue::{Order, OrderQueue};
+use repair::RepairState;
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     path::PathBuf,
     sync::{
         Arc, Mutex, MutexGuard, OnceLock,
         atomic::{AtomicBool, AtomicU64, Ordering},
-        mpsc::{Receiver, RecvTimeoutError},
     },
     thread::JoinHandle,
     time::{Duration, Instant},
@@ -74,13 +74,11 @@ const EARLY_ENTRIES_MIN: u64 = 100_000;
 /// core of the replica's thread for some milliseconds when it was woken. With more niceness, it could not keep up on a busy machine.
 const NICENESS: i32 = 10;
 
-/// How often a chunk is read and verified, so that damage on disk is found before anybody needs the chunk. A state of 1 GiB takes about an hour.
-const VERIFY_INTERVAL: Duration = Duration::from_secs(1);
-
 pub struct SnapshotService {
     store: Store,
     limits: Limits,
-    /// The last snapshot that was written, loaded or fetched, in memory. The next one reuses its unchanged chunks.
+    /// The last snapshot that was written, loaded or fetched, in memory. The next one reuses its unchanged chunks,
+    /// and a repair restores it.
     loaded: Mutex<Option<LoadedSnapshot>>,
     orders: OrderQueue,
     jobs: Jobs,
@@ -103,8 +101,9 @@ pub struct SnapshotService {
     taken_total: AtomicU64,
     /// The longest time that a snapshot has delayed the replica's thread, in microseconds.
     pause_us_max: AtomicU64,
-    /// Whether damaged or missing files were found since a snapshot was last written.
-    is_damaged: AtomicBool,
+    repairs: RepairState,
+    /// Held while a snapshot is written, which a node that exits does on another thread.
+    writing: Mutex<()>,
     movements: OnceLock<MovementLog>,
 }
 
@@ -172,14 +171,15 @@ impl SnapshotService {
             skipped_total: AtomicU64::new(0),
             taken_total: AtomicU64::new(0),
             pause_us_max: AtomicU64::new(0),
-            is_damaged: AtomicBool::new(false),
+            repairs: RepairState::default(),
+            writing: Mutex::default(),
             movements: OnceLock::new(),
         });
         // Before anything is offered or fetched: `keep` may be smaller now, and an interrupted sync or write may have left chunks.
         snapshots.retain(true);
         let weak = Arc::downgrade(&snapshots);
         let writer = jobs.spawn("snapshots", move || {
-            run_writer(&weak, &queue);
+            writer::run(&weak, &queue);
             // A panic was reported as a job that fails.
             let _ = key_saver.join();
         })?;
@@ -306,6 +306,7 @@ impl SnapshotService {
 
     /// Makes the next start build its state from the snapshot, and use no piece of this process.
     pub fn discard_scratch(&self) {
+        (self.repairs.is_scratch_discarded).store(true, Ordering::Relaxed);
         self.scratch.inspect(|folder| folder.discard());
     }
 
@@ -315,7 +316,9 @@ impl SnapshotService {
         snapshot_info(manifest, new_bytes)
     }
 
-    fn write(&self, state: &State, certified: CertifiedHeader) -> Result<Snapshot, StoreError> {
+    /// Takes a snapshot on the caller's thread.
+    pub fn write(&self, state: &State, certified: CertifiedHeader) -> Result<Snapshot, StoreError> {
+        let _writing = lock(&self.writing);
         let height = state.height();
         let manifests = self.store.manifests();
         if let Some(known) = manifests.iter().find(|m| m.height() == height) {
@@ -338,7 +341,6 @@ impl SnapshotService {
             manifest: Arc::clone(&manifest),
             tree: state.tree().clone(),
         });
-        self.is_damaged.store(false, Ordering::Relaxed);
         self.record_size(&manifest, report.new_bytes);
         self.clear_target_up_to(height)?;
         self.retain(false);
@@ -353,11 +355,15 @@ impl SnapshotService {
     }
 
     fn record_size(&self, manifest: &Manifest, new_bytes: u64) {
+        self.written().insert(manifest.id().0, new_bytes);
+        self.save_sizes();
+    }
+
+    fn save_sizes(&self) {
         let file = lock(&self.written_file);
         let kept: Vec<Hash> = self.store.manifests().iter().map(|m| m.id().0).collect();
         let bytes = {
             let mut written = self.written();
-            written.insert(manifest.id().0, new_bytes);
             written.retain(|id, _| kept.contains(id));
             serde_json::to_vec(&*written).unwrap_or_default()
         };
@@ -386,11 +392,24 @@ impl SnapshotService {
 
     /// Removes old snapshots. Their chunks may stay for a few seconds, unless it `is_urgent`.
     fn retain(&self, is_urgent: bool) {
-        let newest = self.store.manifests().first().map(|newest| newest.root());
+        if self.needs_repair() {
+            // An older snapshot or the scratch file may be all that a start could use.
+            return self.jobs.report(Job::RemoveSnapshots, self.store.sweep());
+        }
+        // Another thread may find damage at any time, so this goes by memory, too.
+        let loaded = self.loaded().map(|loaded| loaded.manifest);
+        let newest = self
+            .store
+            .manifests()
+            .into_iter()
+            .take(1)
+            .chain(loaded.clone());
+        let newest = newest.max_by_key(|manifest| manifest.height());
         let freed = self
             .scratch
-            .map_or(Ok(()), |folder| folder.keep_only(newest));
-        let leased = self.leases().leased(Instant::now());
+            .map_or(Ok(()), |folder| folder.keep_only(newest.map(|m| m.root())));
+        let mut leased = self.leases().leased(Instant::now());
+        leased.extend(loaded.map(|manifest| manifest.id()));
         let removed = match lock(&self.sweeps).begin(self.store.chunk_count(), is_urgent) {
             true => self.store.retain(self.kept_count(), &leased),
             false => self.store.retain_manifests(self.kept_count(), &leased),
@@ -404,45 +423,15 @@ impl SnapshotService {
         }
     }
 
-    /// Reads and verifies the next chunk of a round through all snapshots, newest first. A damaged file is set aside, with the snapshots that
-    /// need it. If the state in memory still has the chunk, the next snapshot contains it again.
-    fn verify_a_chunk(&self, round: &mut Vec<ChunkId>) {
-        let manifests = self.store.manifests();
-        if round.is_empty() {
-            // The damage is gone once a new snapshot has replaced those that were set aside.
-            if !self.is_damaged.load(Ordering::Relaxed) {
-                self.jobs.works(Job::VerifySnapshots);
-            }
-            let mut seen = BTreeSet::new();
-            let all = manifests.iter().flat_map(|manifest| manifest.chunk_ids());
-            round.extend(all.filter(|id| seen.insert(*id)));
-            round.reverse();
-        }
-        while let Some(id) = round.pop() {
-            // Its snapshots may have been removed since the round began.
-            let found = manifests
-                .iter()
-                .find_map(|manifest| Some((manifest, manifest.chunk(&id)?)));
-            if let Some((manifest, chunk)) = found {
-                // The store keeps a report of each error.
-                let _ = self.store.load_chunk(manifest, chunk);
-                self.report_damage();
-                return;
-            }
-        }
-    }
-
-    fn report_damage(&self) {
-        for what in self.store.take_damage_reports() {
-            self.is_damaged.store(true, Ordering::Relaxed);
-            self.jobs.fails(Job::VerifySnapshots, what);
-        }
-    }
-
-    /// Writes a snapshot, and tells everybody who waits for it how that ended.
-    fn write_and_report(&self, order: Order) {
+    /// Writes a snapshot, and tells everybody who waits for it how that ended. Returns the order if
+    /// the disk has failed.
+    fn write_and_report(&self, mut order: Order) -> Option<Order> {
         let height = order.state.height();
-        let written = self.write(&order.state, order.certified);
+        let written = self.write(&order.state, order.certified.clone());
+        let can_retry = matches!(
+            written,
+            Err(StoreError::Io { .. } | StoreError::Disk(_) | StoreError::Incomplete { .. })
+        );
         let written = written.map_err(|error| error.to_string());
         self.report_damage();
         self.jobs.works(Job::KeepUpWithSnapshots);
@@ -454,9 +443,10 @@ impl SnapshotService {
             // This may free the room that the next one needs.
             Err(_) => self.retain(true),
         }
-        if let Some(answer) = order.answer {
+        if let Some(answer) = order.answer.take() {
             let _ = answer.send(written);
         }
+        can_retry.then_some(order)
     }
 
     fn written(&self) -> MutexGuard<'_, BTreeMap<Hash, u64>> {
@@ -465,35 +455,5 @@ impl SnapshotService {
 
     fn leases(&self) -> MutexGuard<'_, Leases<Holder>> {
         lock(&self.leases)
-    }
-}
-
-/// Takes the snapshots that are requested, and removes old ones.
-fn run_writer(snapshots: &std::sync::Weak<SnapshotService>, orders: &Receiver<()>) {
-    // What only the last snapshot needed is freed on this thread when the next one is complete.
-    background::leave_thread_pool();
-    background::lower_priority(NICENESS);
-    let (mut verified_at, mut round) = (Instant::now(), Vec::new());
-    loop {
-        // When a lease expires, remove its snapshot even if no new one is taken.
-        let lease = snapshots
-            .upgrade()
-            .and_then(|snapshots| snapshots.leases().time_to_next_expiry(Instant::now()));
-        let order = orders.recv_timeout(lease.unwrap_or(VERIFY_INTERVAL).min(VERIFY_INTERVAL));
-        let Some(snapshots) = snapshots.upgrade() else {
-            return;
-        };
-        if verified_at.elapsed() >= VERIFY_INTERVAL {
-            snapshots.verify_a_chunk(&mut round);
-            verified_at = Instant::now();
-        }
-        match order {
-            Ok(()) => {}
-            Err(RecvTimeoutError::Timeout) => snapshots.retain(false),
-            Err(RecvTimeoutError::Disconnected) => return,
-        }
-        if let Some(order) = snapshots.orders.take() {
-            snapshots.write_and_report(order);
-        }
     }
 }

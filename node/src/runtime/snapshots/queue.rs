@@ -41,6 +41,11 @@ impl OrderQueue {
         waiting.replace(order)
     }
 
+    /// Wakes the writer without an order.
+    pub fn wake(&self) {
+        let _ = self.wake.try_send(());
+    }
+
     pub fn take(&self) -> Option<Order> {
         lock(&self.waiting).take()
     }

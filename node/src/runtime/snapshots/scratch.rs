@@ -10,7 +10,8 @@ static FOLDER: OnceLock<(NodeDir, ScratchFolder)> = OnceLock::new();
 
 /// Keeps the scratch file of the process in the locked folder of its first node.
 pub fn open(dir: &NodeDir, store: &Store) -> Result<(), StoreError> {
-    let newest = store.manifests().into_iter().next();
+    let all = store.manifests().into_iter().chain(store.incomplete());
+    let newest = all.max_by_key(|manifest| manifest.height());
     let newest = newest.filter(|manifest| StateMemory::needed_for(manifest.totals()).is_some());
     if let Some(memory) = StateMemory::of_process()
         && let Some(folder) = ScratchFolder::open(&dir.scratch(), memory, newest.map(|m| m.root()))?

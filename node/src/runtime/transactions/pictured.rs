@@ -93,6 +93,8 @@ impl PicturedBodies {
         let (bodies, read) = read_pictured(&path, chain);
         if let Err(error) = read {
             jobs.fails(Job::StorePictured, format!("reading it failed: {error}"));
+            // The readable part then replaces the file.
+            kept.failed_at = Some(Instant::now());
         }
         bodies.into_iter().for_each(|body| kept.insert(body));
         kept.is_unsaved = false;

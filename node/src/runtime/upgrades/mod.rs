@@ -102,6 +102,14 @@ impl Upgrades {
         Ok(())
     }
 
+    /// Writes the stored approvals again, to find out whether the disk works now.
+    pub fn save_again(&self) {
+        let _writing = lock(&self.writing);
+        let pool = lock(&self.pool).clone();
+        let written = file::write(&self.path, &pool);
+        self.jobs.report(Job::StoreApprovals, written);
+    }
+
     /// Who runs what, and who has approved, as far as this node knows. `following` are the peers
     /// with recent blocks.
     pub fn describe(

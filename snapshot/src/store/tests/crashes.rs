@@ -12,7 +12,11 @@ use ledger::{
 
 /// Runs `work` with a fault after `changes` changes to the disk. Returns its result, and whether it finished before the
 /// fault.
-fn cut_after<T>(fault: fn(u64) -> ArmedFault, changes: u64, work: impl FnOnce() -> T) -> (T, bool) {
+pub(super) fn cut_after<T>(
+    fault: fn(u64) -> ArmedFault,
+    changes: u64,
+    work: impl FnOnce() -> T,
+) -> (T, bool) {
     let armed = fault(changes);
     let result = work();
     (result, !armed.has_struck())

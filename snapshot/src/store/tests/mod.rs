@@ -4,6 +4,7 @@ mod crashes;
 mod deferred;
 mod histories;
 mod patches;
+mod repair;
 
 use super::*;
 use crate::{

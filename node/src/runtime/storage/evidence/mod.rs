@@ -50,6 +50,8 @@ pub struct EvidenceFolder {
     /// Held while evidence is stored. Several peers often show the same evidence at the same time.
     storing: Mutex<()>,
     contents: Mutex<FolderContents>,
+    /// The last evidence that the disk has refused.
+    unstored: Mutex<Option<Equivocation>>,
     jobs: Jobs,
 }
 
@@ -133,6 +135,7 @@ impl EvidenceFolder {
             dir: dir.to_owned(),
             storing: Mutex::default(),
             contents: Mutex::new(contents),
+            unstored: Mutex::default(),
             jobs: jobs.clone(),
         }
     }
@@ -202,6 +205,14 @@ impl EvidenceFolder {
         }
     }
 
+    /// Repeats the last [`Self::store`] that has failed.
+    pub fn store_again(&self) {
+        let unstored = lock(&self.unstored).take();
+        if let Some(evidence) = unstored {
+            self.store(&evidence);
+        }
+    }
+
     /// Keeps evidence for peers if it is new, and writes it to a file if there is room for one. Returns whether it is new. After an error it
     /// stays new.
     pub fn store(&self, evidence: &Equivocation) -> bool {
@@ -213,6 +224,7 @@ impl EvidenceFolder {
         let has_room = self.known(evidence).has_room();
         if has_room {
             let Ok(path) = self.jobs.record(Job::StoreEvidence, self.write(evidence)) else {
+                *lock(&self.unstored) = Some(evidence.clone());
                 return false;
             };
             let (validator, file) = (validator.to_bech32(), path.display());

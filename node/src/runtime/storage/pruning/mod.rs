@@ -130,7 +130,8 @@ impl Pruning {
         let (earlier_logs, latest) = (&self.chain.earlier_logs, self.chain.latest());
         let first = self.chain.first_block().unwrap_or_else(|| latest.next());
         earlier_logs.remove_copied(first, latest)?;
-        if self.limits.keeps_all() {
+        // Until a repair ends, the next start may need an older snapshot and its blocks.
+        if self.limits.keeps_all() || self.snapshots.needs_repair() {
             return Ok(());
         }
         let mut stored = self.stored()?;

@@ -135,7 +135,7 @@ fn recover_with(dir: NodeDir, fetched: Option<&Tree>) -> Result<RecoveredNode, N
     let height = rebuilt.height();
     clear_reached_target(&snapshots, height)?;
     for what in snapshots.take_damage_reports() {
-        tracing::error!(what, "a snapshot on disk is damaged and is not used");
+        tracing::error!(what, "a snapshot on disk is damaged");
     }
     let Rebuilt {
         state,

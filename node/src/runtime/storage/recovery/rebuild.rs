@@ -14,7 +14,7 @@ use ledger::{
     store::Log,
     units::Height,
 };
-use std::{thread::JoinHandle, time::Instant};
+use std::{cmp::Reverse, thread::JoinHandle, time::Instant};
 
 #[derive(Default)]
 pub(super) struct Rebuilt {
@@ -151,7 +151,12 @@ fn load_newest_snapshot(
     let chain = genesis.chain_id();
     let snapshots = sources.store;
     let mut damaged = None;
-    for manifest in snapshots.manifests() {
+    // The scratch file is a second copy of the state, from which the node repairs its snapshot.
+    let mut usable = snapshots.incomplete();
+    usable.retain(|manifest| (sources.scratch).is_some_and(|s| s.tree(manifest.root()).is_some()));
+    usable.extend(snapshots.manifests());
+    usable.sort_by_key(|manifest| Reverse(manifest.height()));
+    for manifest in usable {
         let height = manifest.height();
         if manifest.header().chain != chain || !fits_log(log, &manifest)? {
             tracing::warn!(%height, "a snapshot does not belong to the block log and is not used");
