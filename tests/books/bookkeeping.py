@@ -69,4 +69,4 @@ class Books(Scene):
         return str(self.program(f"keys show {name}")["address"])
 
     def mirror(self, arguments: str, exit_code: int = 0) -> Any:
-        return self.program(f"mirror {arguments} --once", exit_code)
+        return self.program(f"mirror {arguments} --once --allow-incomplete", exit_code)

@@ -161,12 +161,13 @@ class Periods(Books):
             + f".{block['time'] % 1000:03}"
         )
         self.assert_has(program(f"query statement bob --until {until}"), closed=True, complete=True, closing=1_000_005)
-        self.assert_has(program("query statement bob --until 2999-01 --allow-incomplete"), closed=False, complete=False)
+        self.assert_has(program("query statement bob --until 2999-01"), closed=False, complete=False)
         self.assertFalse(program("query statement bob --since 2999-01")["proven"]["opening"])
-        self.assert_fails("query statement bob --until 2999-01", 4, "incomplete")
+        self.assertIn(b"not closed", program.execute("query statement bob --until 2999-01 --csv").stderr)
         program("testnet stop node0")
         program.start_node("testnet/late")
         line = f"query statement bob --until {until} --node late --allow-incomplete"
         behind = eventually("it answers", lambda: program(line))
         self.assert_has(behind, closed=False, complete=False, lines=[])
+        self.assert_fails(line.removesuffix(" --allow-incomplete"), 4, "incomplete")
         self.assertRegex(text_of(program, line), r"complete +no")

@@ -45,7 +45,8 @@ class Histories(Exports):
         puts = [net.sign("bob", CreateSpace("notes", ()))]
         puts += [net.sign("bob", Put("notes", b"k%03d" % number, b"v")) for number in range(110)]
         cls.block = net.commit("a", *early, *puts)
-        net.picture("a", net.take_snapshot("a"))
+        for _ in range(2):
+            net.picture("a", net.take_snapshot("a"))
         for node in ("late", "filling"):
             program.configure(node, 'mode = "auto"', 'mode = "snapshot"')
             net.running[node] = program.start_node(node, "--no-backfill")
@@ -80,6 +81,8 @@ class Histories(Exports):
         self.assertEqual(self.column(f"{line} --limit 3"), self.ids[:3])
         self.refusal(f"{line} --limit 4")
         self.refusal(f"query history --space notes --key k000 {self.at('late')}")
+        self.assertIn("--allow-incomplete", self.refusal(f"picture list {self.at('late')}"))
+        self.assertEqual(self.column(f"picture list {self.at('late')} --allow-incomplete", "waiting")[-1], "")
         self.assertIn("switched off", self.refusal(f"query history {PAYEE} {self.at('bare')}", 5))
 
     def test_another_node_has_the_rest(self) -> None:
@@ -96,14 +99,18 @@ class Histories(Exports):
         [since] = re.findall(r"--since \d+", advice)
         self.assertEqual(self.column(f"{line} {since}"), self.ids[2::-1])
 
+        [mirror] = re.findall(r"`tintype (mirror [^`]*)`", advice)
+        mirror += f" --node {self.program.url('filling')}"
+        self.assert_fails(mirror, 4, "incomplete")
+        self.assert_has(self.program(f"{mirror} --allow-incomplete"), complete=False)
+
         self.net.stop("filling")
         self.net.running["filling"] = self.program.start_node("filling", "--backfill")
         history = f"query history {PAYEE} {self.at('filling')}"
         self.assertEqual(eventually("the backfill is done", lambda: self.column(history)), self.ids)
         # A backfill executes nothing, so only the mirror knows that there were no other movements.
         self.refusal(line)
-        [mirror] = re.findall(r"`tintype (mirror [^`]*)`", advice)
-        self.assert_has(self.program(f"{mirror} --node {self.program.url('filling')}"), complete=True)
+        self.assert_has(self.program(mirror), complete=True)
         with closing(sqlite3.connect(self.program.folder / "ledger.sqlite")) as sql:
             paid = sql.execute("SELECT count(*) FROM movements WHERE recipient = ?", (PAYEE,)).fetchone()
         self.assertEqual(paid, (len(self.ids),))

@@ -129,7 +129,7 @@ class Joining(unittest.TestCase):
         program(f"join {line} {self.options}")
         lima = program.start_node("lima")
         program("status --dir lima --wait 60")
-        mirrored = program("mirror books.sqlite --once --dir lima")
+        mirrored = program("mirror books.sqlite --once --allow-incomplete --dir lima")
         url = f"{program.url('testnet/node0')}/v1/light/{mirrored['height'] + 2}"
         eventually("it is pruned", lambda: program("bench --rate 20 --seconds 1") and request(url)[0] == 410)
         lima.terminate()
@@ -140,7 +140,7 @@ class Joining(unittest.TestCase):
         mirror.wait()
         program.start_node("lima")
         program("status --dir lima --wait 60")
-        self.assertEqual(program("mirror books.sqlite --once --dir lima")["gaps"], mirrored["gaps"])
+        self.assertEqual(program("mirror books.sqlite --once --allow-incomplete --dir lima")["gaps"], mirrored["gaps"])
 
     def test_verify_roots_counts_a_node_that_has_only_snapshots(self):
         program = self.program

@@ -4,7 +4,7 @@
 //! and then the lines must add up to their difference. Otherwise the period is extended to the
 //! latest state, and the balances are computed back from there.
 
-use crate::{CATCH_UP_TIMEOUT, Client, Error, ErrorKind, ProofChecker, Result, paths};
+use crate::{CATCH_UP_TIMEOUT, Client, Error, ErrorKind, ProofChecker, Result, clock, paths};
 use api_types::{Account, AccountMovements, HeightRange, PlacedMovement, parse_time};
 use ledger::{
     genesis::Genesis,
@@ -45,6 +45,9 @@ pub struct Statement {
     /// What the missing lines add up to, if both balances are known.
     pub unexplained: Option<i128>,
     pub proven: ProvenParts,
+    /// Whether the period ends in the future, by the local clock.
+    #[serde(skip)]
+    is_running: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -80,8 +83,8 @@ struct Anchor {
 /// a part, and the statement that lacks the fewest heights is returned.
 ///
 /// # Errors
-/// `incomplete` if the statement is not `complete`, unless [`ProofChecker::allow_incomplete`] accepts
-/// that. `verification_failed` if the lines contradict the proven balances, and `too_large` for more
+/// That of [`Statement::check_complete`], unless [`ProofChecker::allow_incomplete`] is
+/// set. `verification_failed` if the lines contradict the proven balances, and `too_large` for more
 /// than [`STATEMENT_LINES_MAX`] lines.
 pub fn get_statement(
     (checker, client): (&ProofChecker<'_>, &Client),
@@ -94,9 +97,15 @@ pub fn get_statement(
     let given =
         parameters.filter_map(|(name, text)| Some(format!("{name}={}", paths::encoded(text?))));
     let period = Vec::from_iter(given).join("&");
+    let time = until.and_then(parse_time);
+    let is_running = time.is_some_and(|time| time.end > clock::now().0);
     let of_node = |checker: &ProofChecker<'_>, client: &Client| {
-        let present = until.map_or_else(|| checker.current_height(), |_| Ok(None))?;
+        let mut present = None;
+        if until.is_none() || is_running {
+            present = checker.current_height()?;
+        }
         let mut found = of_node(checker, client, address, &period, present)?;
+        found.is_running = is_running;
         found.closed = match until.and_then(parse_time) {
             Some(time) => has_passed(checker, client, found.until, time.end)?,
             None => until.is_some(),
@@ -145,16 +154,17 @@ pub fn get_statement(
 
 impl Statement {
     /// # Errors
-    /// `incomplete` unless both balances and all lines are known.
+    /// `incomplete` unless both balances and all lines are known. A period that is still running
+    /// needs them only up to the present.
     pub fn check_complete(&self) -> Result {
-        if self.complete {
+        if self.complete || self.is_running && self.missing.is_empty() {
             return Ok(());
         }
         let gaps = self.missing.iter();
         let gaps = Vec::from_iter(gaps.map(|gap| format!("{} to {}", gap.from, gap.to))).join(", ");
         let (why, help) = if gaps.is_empty() {
             (
-                "a block after the period; that time has not come, or the nodes are behind".into(),
+                "a block after the period, so they may be behind".into(),
                 "leave out `until`, or ask again later",
             )
         } else {
@@ -404,6 +414,7 @@ impl Listed {
                 .zip(closing)
                 .map(|(opening, closing)| closing - opening - sum),
             proven,
+            is_running: false,
         })
     }
 }

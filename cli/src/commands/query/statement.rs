@@ -44,6 +44,10 @@ pub(super) fn run(context: &Context, args: &QueryArgs, what: &StatementArgs) -> 
             if context.out.csv().is_some() {
                 context.out.note(&format!("warning: {}", error.message));
             }
+        } else if !statement.complete && context.out.csv().is_some() {
+            context
+                .out
+                .note("The period is not closed, so later blocks can add to it");
         }
         // Only CSV has a use for the unit.
         let unit = context.out.csv().and_then(|_| query.names.shown_unit());

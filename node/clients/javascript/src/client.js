@@ -477,7 +477,7 @@ export class Client {
       return { height, statement };
     };
     const { statement } = await this.#read({ minHeight, maxAge: Infinity }, read);
-    if (!allowIncomplete) checkComplete(statement);
+    if (!allowIncomplete) checkComplete(statement, period.until);
     return statement;
   }
 

@@ -97,13 +97,13 @@ export async function readStatement(first, others, wanted, minHeight) {
   return best;
 }
 
-/** @type {(statement: Statement) => void} */
-export function checkComplete({ complete, missing }) {
-  if (complete) return;
+/** A period that is still running needs its lines only up to the present. @type {(statement: Statement, until?: string) => void} */
+export function checkComplete({ complete, missing }, until) {
+  if (complete || (missing.length === 0 && (endOf(until) ?? 0) > Date.now())) return;
   const [why, remedy] =
     missing.length > 0
       ? [`all movements of the blocks ${gapsText(missing)}`, 'add a node that has executed these blocks, begin after them, or use `tintype mirror`']
-      : ['a block after the period; that time has not come, or the nodes are behind', 'leave out `until`, or ask again later'];
+      : ['a block after the period, so they may be behind', 'leave out `until`, or ask again later'];
   throw incomplete(`the statement is incomplete: no node that was asked has ${why}`, remedy, missing);
 }
 

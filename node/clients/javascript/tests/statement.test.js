@@ -91,7 +91,7 @@ test('a time covers all of its last unit', () => {
 });
 
 test('a time is reached only by a certified block after it', async (t) => {
-  const future = await client.statement(dave, null, '2999-01', { allowIncomplete: true });
+  const future = await client.statement(dave, null, '2999-01');
   assert.deepEqual([future.closed, future.complete, future.proven.closing], [false, false, false]);
   const [time, [first]] = [new Date(future.lines[1].time), testnet.urls];
   let forged = 0;

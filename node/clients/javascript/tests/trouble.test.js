@@ -185,7 +185,7 @@ test('a client reads its own writes, although a node lags', async (t) => {
       return Response.json(old);
     }
     if (url.includes('/v1/transactions/')) return error('not_found', 404);
-    if (url.includes('/transactions')) return Response.json({ transactions: [], to_height: old.height });
+    if (url.includes('/transactions')) return Response.json({ transactions: [], from_height: 1, to_height: old.height });
     if (url.includes('/blocks/')) return next(honest.replace('latest', old.height), options);
     return next(`${honest}${url.includes('?') ? '&' : '?'}height=${old.height}`, options);
   });

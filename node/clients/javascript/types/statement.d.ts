@@ -81,5 +81,5 @@ export declare function endOf(text: string | undefined): number | null;
  * @type {(first: CheckedNode, others: CheckedNode[], wanted: Wanted, minHeight: number) => Promise<Statement>}
  */
 export declare function readStatement(first: import("./entries.js").CheckedNode, others: import("./entries.js").CheckedNode[], wanted: Wanted, minHeight: number): Promise<Statement>;
-/** @type {(statement: Statement) => void} */
-export declare function checkComplete({ complete, missing }: Statement): void;
+/** A period that is still running needs its lines only up to the present. @type {(statement: Statement, until?: string) => void} */
+export declare function checkComplete({ complete, missing }: Statement, until: string | undefined): void;

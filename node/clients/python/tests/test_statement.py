@@ -105,7 +105,7 @@ class Statements(unittest.TestCase):
             self.assertEqual(end_ms(f"2026-02{rest}"), 1_772_323_200_000, rest)
 
     def test_a_time_is_reached_only_by_a_certified_block_after_it(self):
-        future = self.client.statement(self.erin, None, "2999-01", allow_incomplete=True)
+        future = self.client.statement(self.erin, None, "2999-01")
         self.assertEqual((future.closed, future.complete, future.proven.closing), (False, False, False))
         time = datetime.fromtimestamp(0, UTC) + timedelta(milliseconds=future.lines[1].time)
 

@@ -51,7 +51,7 @@ from .receipts import Program, QueryResult, Receipt, query_result, reading
 from .references import AppliedReference, Unit, is_absence, read_reference, read_unit
 from .save_proof import ProofSource, reader_of
 from .saved_proof import verify_answer
-from .statement import Moment, Statement, StatementReader, check_complete
+from .statement import Moment, Statement, StatementReader
 from .transactions import Parameters
 
 T = TypeVar("T")
@@ -411,7 +411,7 @@ class Client:
 
         statement = self._ask_current(read, min_height)
         if not allow_incomplete:
-            check_complete(statement)
+            reader.check_complete(statement)
         return statement
 
     def save_proof(

@@ -118,6 +118,17 @@ class StatementReader:
                     best = found
         return best
 
+    def check_complete(self, statement: Statement) -> None:
+        """Raises `incomplete`. A period that is still running needs its lines only up to the present."""
+        if statement.missing:
+            why = f"all movements of the blocks {gaps_text(statement.missing)}"
+            remedy = "add a node that has executed these blocks, begin after them, or use `tintype mirror`"
+        elif statement.complete or (end_ms(self._until) or 0) > time.time() * 1000:
+            return
+        else:
+            why, remedy = "a block after the period, so they may be behind", "leave out `until`, or ask again later"
+        raise incomplete(f"the statement is incomplete: no node that was asked has {why}", remedy, statement.missing)
+
     def _of_node(self, node: Node, first_seconds: float) -> Statement:
         # No transaction is before this position, so the answer has only the heights.
         period = self._page(node, self._since, self._until, "0-0", first_seconds)
@@ -222,17 +233,6 @@ class StatementReader:
             if not (since, 0) <= position(page.next) < below:
                 raise _invalid("its pages are out of order")
             below, page = position(page.next), self._page(node, since, top, page.next)
-
-
-def check_complete(statement: Statement) -> None:
-    if statement.complete:
-        return
-    why = "a block after the period; that time has not come, or the nodes are behind"
-    remedy = "leave out `until`, or ask again later"
-    if statement.missing:
-        why = f"all movements of the blocks {gaps_text(statement.missing)}"
-        remedy = "add a node that has executed these blocks, begin after them, or use `tintype mirror`"
-    raise incomplete(f"the statement is incomplete: no node that was asked has {why}", remedy, statement.missing)
 
 
 def _add_up(address: str, period: Heights, listed: _Listed, first: _Anchor | None, last: _Anchor) -> Statement:
