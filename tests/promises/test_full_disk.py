@@ -60,7 +60,7 @@ CASES = {
     "program_new": Case("program new disk/counter", 5),
     "picture_drawing": Case("picture show {height} --svg disk/old.tintype"),
     "man": Case("man disk/man", 4, ("man/*",)),
-    "mirror": Case(f"mirror disk/new.db --once --from state.tintype {GENESIS}", 5, ("new.db*",)),
+    "mirror": Case(f"mirror disk/new.db --once --allow-incomplete --from state.tintype {GENESIS}", 5, ("new.db*",)),
     "restore_member": Case(
         f"restore {LOST} --dir disk/new --label again --key disk/node/key --validator a={{key}}",
         8,

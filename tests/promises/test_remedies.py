@@ -286,7 +286,7 @@ class Damage(Remedies):
     def test_a_mirror_reads_a_repaired_folder_around_its_hole(self):
         net, height = self.damaged({"m": 1}, is_below_snapshot=True)
         net.stop("m")
-        self.shell("tintype mirror m.db --once --from m --dir m >m.out 2>&1")
+        self.shell("tintype mirror m.db --once --allow-incomplete --from m --dir m >m.out 2>&1")
         with closing(sqlite3.connect(self.program.folder / "m.db")) as mirror:
             heights = {row[0] for row in mirror.execute("SELECT height FROM blocks")}
             self.assertEqual(set(range(1, max(heights))) - heights, {height})
