@@ -11,9 +11,10 @@ RUN --mount=type=cache,target=/usr/local/cargo/registry --mount=type=cache,targe
 FROM docker.io/library/debian:bookworm-slim
 RUN apt-get update && apt-get install --yes --no-install-recommends ca-certificates curl \
     && rm -rf /var/lib/apt/lists/*
-# A new volume takes its owner from this folder.
-RUN install --directory --owner 10001 --group 10001 --mode 750 /var/lib/tintype
+# A new volume takes its owner from the folder that it is mounted on.
+RUN install --directory --owner 10001 --group 10001 --mode 750 /var/lib/tintype /var/lib/tintype-backup
 COPY --from=build /tintype /usr/local/bin/tintype
+COPY node/deploy/backup-folder /usr/local/bin/backup-folder
 # A number lets Kubernetes see that this is not root.
 USER 10001:10001
 ENV TINTYPE_DIR=/var/lib/tintype

@@ -1,13 +1,14 @@
 # Four validators and a backup. docs/guide/deploying.md has the steps. You provide:
 #   Secret    tintype-keys     a key under the name of each pod
 #   ConfigMap tintype-genesis  genesis.json
-#   Secret    tintype-backup   TINTYPE_BACKUP_PLACE, the AWS_ variables, and TINTYPE_TOKEN on a private chain
+#   Secret    tintype-backup   TINTYPE_BACKUP_PLACE, the AWS_ variables, and a read token as TINTYPE_TOKEN
+#   Secret    tintype-tls      tls.crt, tls.key and ca.crt, for the names tintype-api and tintype-N.tintype
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: tintype-settings
 data:
-  # Each pod puts its own `name` before this.
+  # Each pod puts its own `name` before this, and its `advertise` after it. Keep [http] last.
   tintype.toml: |
     [p2p]
     listen = ["/ip4/0.0.0.0/tcp/26000"]
@@ -20,6 +21,8 @@ data:
 
     [http]
     address = "0.0.0.0:26001"
+    tls_certificate = "/etc/tintype/tls/tls.crt"
+    tls_key = "/etc/tintype/tls/tls.key"
 ---
 apiVersion: v1
 kind: Service
@@ -100,12 +103,20 @@ spec:
             - |
               cd /var/lib/tintype
               echo "name = \"$POD_NAME\"" | cat - /etc/tintype/settings/tintype.toml >tintype.toml
+              echo "advertise = \"https://$POD_NAME.tintype:26001\"" >>tintype.toml
               cat /etc/tintype/genesis/genesis.json >genesis.json
               ln -sfn /etc/tintype/key key
-          env: &pod-name
-            - name: POD_NAME
+              # A wrong token must not keep a validator down. The backup reports that it is refused.
+              tintype token remove backup >/dev/null 2>&1 || true
+              echo "$BACKUP_TOKEN" | tintype token add backup --scope read --token-file - >/dev/null || true
+          env:
+            - &pod-name
+              name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
+            - name: BACKUP_TOKEN
+              valueFrom:
+                secretKeyRef: {name: tintype-backup, key: TINTYPE_TOKEN, optional: true}
           securityContext: &restricted
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -118,7 +129,9 @@ spec:
         - name: node
           image: tintype:0.1.7
           args: [node]
-          env: *pod-name
+          env:
+            - *pod-name
+            - {name: TINTYPE_CA_FILE, value: /etc/tintype/tls/ca.crt}
           securityContext: *restricted
           ports:
             - {name: p2p, containerPort: 26000}
@@ -127,6 +140,7 @@ spec:
             requests: {cpu: "1", memory: 4Gi}
             # The state takes up to half of this. Without a limit, it takes half of the host's memory.
             limits: {memory: 4Gi}
+          # The probes need neither TLS nor a token.
           # A node answers only when it has read its folder. That may take an hour.
           startupProbe:
             httpGet: {path: /health, port: http}
@@ -147,11 +161,14 @@ spec:
             - {name: scratch, mountPath: /var/tmp}
             # A pod sees only its own key.
             - {name: keys, mountPath: /etc/tintype/key, subPathExpr: $(POD_NAME), readOnly: true}
+            # Without a subPath, a renewed certificate reaches the running node.
+            - {name: tls, mountPath: /etc/tintype/tls, readOnly: true}
       volumes:
         - {name: settings, configMap: {name: tintype-settings}}
         - {name: genesis, configMap: {name: tintype-genesis}}
         # 288 is mode 0440.
         - {name: keys, secret: {secretName: tintype-keys, defaultMode: 288}}
+        - {name: tls, secret: {secretName: tintype-tls, defaultMode: 288}}
         - {name: tmp, emptyDir: {}}
         # On disk, because it can grow as large as the state.
         - {name: scratch, emptyDir: {}}
@@ -190,7 +207,7 @@ spec:
           args:
             - backup
             - $(TINTYPE_BACKUP_PLACE)
-            - --node=http://tintype-api:26001
+            - --node=https://tintype-api:26001
             - --genesis=/etc/tintype/genesis/genesis.json
             - --every=10000
             - --http=0.0.0.0:26901
@@ -199,6 +216,8 @@ spec:
           readinessProbe:
             httpGet: {path: /ready, port: http}
             timeoutSeconds: 5
+          env:
+            - {name: TINTYPE_CA_FILE, value: /etc/tintype/tls/ca.crt}
           envFrom:
             - secretRef: {name: tintype-backup}
           securityContext:
@@ -210,10 +229,12 @@ spec:
             limits: {memory: 2Gi}
           volumeMounts:
             - {name: genesis, mountPath: /etc/tintype/genesis, readOnly: true}
+            - {name: ca, mountPath: /etc/tintype/tls, readOnly: true}
             - {name: tmp, mountPath: /tmp}
             - {name: scratch, mountPath: /var/tmp}
       volumes:
         - {name: genesis, configMap: {name: tintype-genesis}}
+        - {name: ca, secret: {secretName: tintype-tls, items: [{key: ca.crt, path: ca.crt}]}}
         - {name: tmp, emptyDir: {}}
         # On disk, because it can grow as large as the state.
         - {name: scratch, emptyDir: {}}

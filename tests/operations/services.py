@@ -31,6 +31,7 @@ class Service:
     workdir: str = "/"
     # Source, target, and `ro` or `rw`.
     mounts: Sequence[tuple[str | Path, str, str]] = ()
+    has_own_user_namespace: bool = False
 
     def confined(self, host: Host) -> list[str]:
         script = []
@@ -41,7 +42,8 @@ class Service:
         # With `bind`, this changes only the mounts of the new namespace.
         script += [f"mount -o remount,bind,ro /{top}" for top in SYSTEM_FOLDERS]
         user = f"--reuid={self.user} --regid={self.group} --clear-groups --no-new-privs --bounding-set=-all"
-        script += [f"cd {self.workdir}", f'exec setpriv {user} "$@"']
+        namespace = "unshare --map-current-user" if self.has_own_user_namespace else ""
+        script += [f"cd {self.workdir}", f'exec setpriv {user} {namespace} "$@"']
         return ["unshare", "--mount", "sh", "-ec", "\n".join(script), "sh", *map(str, self.words)]
 
     def start(self, host: Host, log: str = "node") -> subprocess.Popen[str]:
@@ -58,8 +60,8 @@ def program_with_s3() -> Path:
     return binary("TINTYPE_S3", "../installed/bin/tintype")
 
 
-def build_package(folder: Path, compression: str = "none") -> Path:
-    words = [DEPLOY / "debian" / "build", folder, program_with_s3()]
+def build_package(folder: Path, compression: str = "none", program: Path | None = None, deploy: Path = DEPLOY) -> Path:
+    words = [deploy / "debian" / "build", folder, program or program_with_s3()]
     return Path(subprocess.check_output(words, env=os.environ | {"DEB_COMPRESS": compression}, text=True).strip())
 
 
@@ -72,21 +74,40 @@ def unit_settings(host: Host, name: str) -> dict[str, str]:
 
 
 def unit(host: Host, name: str) -> Service:
-    """An installed unit. As systemd does, this creates its state folder."""
+    """An installed unit. As systemd does, this creates its folders, and runs the units that it wants."""
     settings = unit_settings(host, name)
+    for wanted in re.findall(r"(tintype\S*)\.service", settings.get("Wants", "")):
+        service = unit(host, wanted)
+        condition = command_of(unit_settings(host, wanted)["ExecCondition"], service.env)
+        if replace(service, words=condition).attempt(host).returncode == 0:
+            service.run(host)
     variables = assignments(host.path(settings["EnvironmentFile"].lstrip("-")).read_text())
-    env = {variable: " ".join(shlex.split(value)) for variable, value in variables}
+    env = dict(assignments(settings.get("Environment", "")))
+    env |= {variable: " ".join(shlex.split(value)) for variable, value in variables}
+    user, mounts = settings["User"], []
+    for kind, parent in (("StateDirectory", "/var/lib"), ("RuntimeDirectory", "/run")):
+        if kind in settings:
+            folder = f"{parent}/{settings[kind]}"
+            host.run(["install", "-d", "-o", user, "-g", user, "-m", settings[f"{kind}Mode"], folder])
+            mounts.append((folder, folder, "rw"))
+    for source, target in (pair.split(":") for pair in settings.get("BindReadOnlyPaths", "").split()):
+        mounts.append((source, target, "ro"))
+    host.run(["install", "-d", "-m", "0", "/run/inaccessible"])
+    for path in (path.lstrip("-") for path in settings.get("InaccessiblePaths", "").split()):
+        if host.path(path).exists():
+            mounts.append(("/run/inaccessible" if host.path(path).is_dir() else "/dev/null", path, "ro"))
+    words = command_of(settings["ExecStart"], env)
+    return Service(words, user, user, env, mounts=mounts, has_own_user_namespace="PrivateUsers" in settings)
+
+
+def command_of(line: str, env: Mapping[str, str]) -> list[str]:
     words = []
-    for word in settings["ExecStart"].split():
+    for word in line.split():
         if word.startswith("${"):
             words.append(env[word[2:-1]])
         else:
             words += env[word[1:]].split() if word.startswith("$") else [word]
-    user, state = settings["User"], f"/var/lib/{settings['StateDirectory']}"
-    host.run(["install", "-d", "-o", user, "-g", user, "-m", settings["StateDirectoryMode"], state])
-    hidden = [path.lstrip("-") for path in settings.get("InaccessiblePaths", "").split()]
-    mounts = [(state, state, "rw"), *(("/dev/null", path, "ro") for path in hidden if host.path(path).exists())]
-    return Service(words, user, user, env, mounts=mounts)
+    return words
 
 
 class Image:
@@ -103,7 +124,8 @@ class Image:
                 if instruction == "RUN" and "apt-get" not in rest:
                     host.run(["sh", "-ec", rest])
                 if instruction == "COPY":
-                    shutil.copy(program_with_s3(), host.path(rest.split()[-1]))
+                    *_, source, target = rest.split()
+                    shutil.copy(program_with_s3() if "--from" in rest else ROOT / source, host.path(target))
 
     def container(self, args: Sequence[str] | None = None, entrypoint: Sequence[str] | None = None) -> Service:
         """Its volumes are folders of the host's system, so they outlast the container."""
@@ -118,15 +140,19 @@ class Image:
 
 def compose_service(image: Image, compose: Any, name: str, project: Path) -> Service:
     """A service of a compose file in the folder `project`, which also gets the volumes."""
-    service, variables = compose["services"][name], dict(assignments((project / ".env").read_text()))
-    args = [re.sub(r"\$\{(\w+)[^}]*}", lambda found: variables[found[1]], word) for word in service["command"]]
-    container = image.container(args)
+    service, variables = (compose["services"][name], dict(assignments((project / ".env").read_text())))
+
+    def value(found: re.Match[str]) -> str:
+        return variables[found[1]] if found[2] is None else variables.get(found[1], found[2])
+
+    args = [re.sub(r"\$\{(\w+)(?::-([^}]*))?[^}]*}", value, word) for word in service["command"]]
+    container = image.container(args, service.get("entrypoint"))
     # Docker gives a container the image's volumes, unless the service mounts others there.
     mounts = list(container.mounts)
-    for volume, target in (entry.split(":") for entry in service.get("volumes", ())):
+    for volume, target, mode, *_ in (f"{entry}:rw".split(":") for entry in service.get("volumes", ())):
         (project / volume).mkdir(exist_ok=True)
         shutil.chown(project / volume, int(container.user), int(container.group))
-        mounts.append((project / volume, target, "rw"))
+        mounts.append((project / volume, target, mode))
     for config in service.get("configs", ()):
         mounts.append((project / compose["configs"][config["source"]]["file"], config["target"], "ro"))
     env = dict(container.env)
@@ -180,18 +206,28 @@ class Pod:
                 folder.chmod(0o777)
                 continue
             source = volume.get("secret") or volume["configMap"]
-            for name, content in self.objects[source.get("secretName") or source["name"]].items():
+            files = self.objects[source.get("secretName") or source["name"]]
+            if "items" in source:
+                files = {item["path"]: files[item["key"]] for item in source["items"]}
+            for name, content in files.items():
                 file = folder / "..data" / name
                 file.write_text(content)
                 file.chmod(source.get("defaultMode", 0o644))
                 shutil.chown(file, 0, group)
                 (folder / name).symlink_to(f"..data/{name}")
 
+    def _value(self, variable: Any) -> str:
+        if "value" in variable:
+            return str(variable["value"])
+        if secret := variable["valueFrom"].get("secretKeyRef"):
+            return self.objects[secret["name"]][secret["key"]]
+        return {"metadata.name": self.host.name}[variable["valueFrom"]["fieldRef"]["fieldPath"]]
+
     def _service(self, container: Any) -> Service:
         base = self.image.container(container.get("args"), container.get("command"))
         env = dict(base.env)
         for variable in container.get("env", ()):
-            env[variable["name"]] = {"metadata.name": self.host.name}[variable["valueFrom"]["fieldRef"]["fieldPath"]]
+            env[variable["name"]] = self._value(variable)
         for source in container.get("envFrom", ()):
             env.update(self.objects[source["secretRef"]["name"]])
 
@@ -212,8 +248,15 @@ class Pod:
         return Service([expand(word) for word in base.words], user, group, env, base.workdir, mounts)
 
 
+def get(host: Host, path: str) -> tuple[int, str]:
+    """Asks the host's node with its own token, whichever volume has that."""
+    tokens = list(host.folder.rglob("api-token"))
+    assert len(tokens) == 1, tokens
+    return host.get(f"{API}/{path}", tokens[0].read_text().strip())
+
+
 def status(host: Host) -> Any:
-    return json.loads(host.get(f"{API}/v1/status")[1])
+    return json.loads(get(host, "v1/status")[1])
 
 
 def await_block(hosts: Sequence[Host], height: int) -> None:
@@ -221,7 +264,7 @@ def await_block(hosts: Sequence[Host], height: int) -> None:
 
     def hash_at(host: Host) -> Any:
         def block() -> Any:
-            code, text = host.get(f"{API}/v1/blocks/{height}")
+            code, text = get(host, f"v1/blocks/{height}")
             return code == 200 and json.loads(text)["hash"]
 
         return eventually(f"{host.name} has block {height}", block)
@@ -235,6 +278,7 @@ def empty_bucket(host: Host) -> dict[str, str]:
     return {**host.serve_bucket(host.folder / "s3"), "TINTYPE_BACKUP_PLACE": "s3://bucket/chain"}
 
 
-def await_backup(host: Host, env: Mapping[str, str], genesis: str | Path) -> None:
+def await_backup(host: Host, env: Mapping[str, str], genesis: str | Path, height: int = 0) -> None:
+    """Waits until the backup reaches this height without a gap."""
     verify: Words = ["tintype", "--json", "backup", "verify", env["TINTYPE_BACKUP_PLACE"], "--genesis", genesis]
-    eventually("the backup can be restored", lambda: json.loads(host.run(verify, env))["ok"])
+    eventually("the backup can be restored", lambda: json.loads(host.run(verify, env))["to"] >= height)

@@ -6,7 +6,8 @@ from contextlib import contextmanager
 import yaml
 from harness.hosts import network
 from harness.program import eventually
-from services import DEPLOY, Image, Pod, empty_bucket, status
+from harness.runbooks import Section, replaced
+from services import DEPLOY, Image, Pod, assignments, empty_bucket, status
 
 MANIFEST = DEPLOY / "kubernetes.yaml"
 
@@ -26,14 +27,19 @@ def stateful_set() -> Iterator[tuple[list[Pod], Pod]]:
 
     with network([*names, "backup"], aliases, own_system=True) as (*hosts, admin):
         image = Image([*hosts, admin])
-        for name in names:
-            admin.run(["tintype", "init", "--dir", name])
-        admin.run(["tintype", "genesis", *names, "--snapshot-interval=2"])
+        bucket, env = empty_bucket(admin), admin.folder / "node/deploy/.env"
+        env.parent.mkdir(parents=True)
+        script = [line for line in Section("guide/deploying.md#kubernetes").script("for") if "kubectl" not in line]
+        admin.run(
+            ["sh", "-ec", replaced("\n".join(script), {"tintype genesis": "tintype genesis --snapshot-interval=2"})]
+        )
+        tls = {name: (admin.folder / name).read_text() for name in ("tls.crt", "tls.key")}
         objects = {
             "tintype-settings": found["ConfigMap", "tintype-settings"]["data"],
             "tintype-keys": {name: (admin.folder / name / "key").read_text() for name in names},
             "tintype-genesis": {"genesis.json": (admin.folder / "genesis.json").read_text()},
-            "tintype-backup": empty_bucket(admin),
+            "tintype-backup": bucket | dict(assignments(env.read_text())),
+            "tintype-tls": tls | {"ca.crt": tls["tls.crt"]},
         }
         backup = Pod(admin, image, found["Deployment", "tintype-backup"], objects)
         yield [Pod(host, image, workload, objects) for host in hosts], backup

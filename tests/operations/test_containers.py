@@ -13,7 +13,7 @@ from typing import Any
 import yaml
 from harness.hosts import network
 from harness.program import eventually
-from services import DEPLOY, Image, Pod, await_backup, await_block, compose_service, empty_bucket, status
+from services import API, DEPLOY, Image, Pod, await_backup, await_block, compose_service, empty_bucket, status
 from stateful_set import MANIFEST, Cluster, await_probe, begin_chain, stateful_set
 
 
@@ -40,7 +40,7 @@ class Docker(unittest.TestCase):
             for host, node in nodes:
                 options = [f"--name={host.name}", "--http=0.0.0.0:26001", "--peer=/dns4/paris/tcp/26000"]
                 identity = json.loads(replace(node, words=["tintype", "init", "--json", *options]).run(host))
-                validators.append(f"{host.name}={identity['public_key']}")
+                validators.append(f"{host.name}={identity['public_key_text']}")
             rome.run(["tintype", "genesis", *validators, "--snapshot-interval=2"])
             genesis = rome.folder / "genesis.json"
             for host, node in nodes:
@@ -48,6 +48,7 @@ class Docker(unittest.TestCase):
                 node.start(host)
             eventually("the container is healthy", lambda: rome.attempt(image.health_check).returncode == 0)
             await_block(hosts, 1)
+            compose_service(image, compose, "backup-folder", rome.folder).run(rome)
             backup = compose_service(image, compose, "backup", rome.folder)
             backup.start(rome, "backup")
             await_backup(rome, env, genesis)
@@ -69,7 +70,12 @@ class Kubernetes(unittest.TestCase):
             await_backup(backup.host, backup.objects["tintype-backup"], "genesis.json")
             for pod in (pods[0], backup):
                 check_scratch(pod.exec)
+            self.assertEqual(backup.exec(["ls", "/etc/tintype/tls"]), "ca.crt\n")
+            nodes = json.loads(pods[0].exec(["tintype", "status", "--wait=60", "--json"]))["nodes"]
+            self.assertEqual(len(nodes), len(pods), nodes)
             self.check_lost_volume(pods[3])
+            token = backup.objects["tintype-backup"]["TINTYPE_TOKEN"]
+            self.assertEqual(pods[3].host.get(f"{API}/v1/status", token)[0], 200)
             self.check_restore(pods, backup)
 
     def test_memory_is_limited_and_holds_no_scratch_files(self) -> None:

@@ -2,6 +2,7 @@
 
 import json
 import unittest
+from dataclasses import replace
 
 from harness.hosts import Host, network
 from harness.program import eventually
@@ -16,7 +17,7 @@ BOTH_FAMILIES = ["--listen=/ip4/0.0.0.0/tcp/26000", "--listen=/ip6/::/tcp/26000"
 
 def init(host: Host, options: list[str]) -> str:
     identity = json.loads(host.run([*AS_TINTYPE, "tintype", "--json", "init", "--dir", DIR, *options]))
-    return f"{host.name}={identity['public_key']}"
+    return f"{host.name}={identity['public_key_text']}"
 
 
 class Package(unittest.TestCase):
@@ -52,6 +53,7 @@ class Package(unittest.TestCase):
                 settings.writelines(f"{name}={value}\n" for name, value in env.items())
             backup = unit(paris, "tintype-backup").start(paris, "backup")
             await_backup(paris, env, genesis)
+            self.check_backup_reads_no_secret(paris)
 
             paris.run([*DPKG, "--install", package])
             self.assertIn("s3://", paris.path("/etc/default/tintype-backup").read_text())
@@ -64,7 +66,7 @@ class Package(unittest.TestCase):
         for file in ["man/man1/tintype-node.1.gz", "bash-completion/completions/tintype"]:
             self.assertTrue(host.path(f"/usr/share/{file}").is_file(), file)
         self.assertEqual(host.run(["stat", "-c", "%U %a", DIR]), "tintype 750\n")
-        units = ["/lib/systemd/system/tintype.service", "/lib/systemd/system/tintype-backup.service"]
+        units = [f"/lib/systemd/system/tintype{end}.service" for end in ("", "-backup", "-backup-folder")]
         # It only warns of an unknown setting.
         verified = host.attempt(["systemd-analyze", "verify", "--man=no", "--recursive-errors=no", *units])
         self.assertEqual((verified.returncode, verified.stderr), (0, ""))
@@ -74,6 +76,18 @@ class Package(unittest.TestCase):
         for name in ["tintype", "tintype-backup"]:
             failed = unit(host, name).attempt(host)
             self.assertIn(str(failed.returncode), unit_settings(host, name)["RestartPreventExitStatus"].split(), failed)
+
+    def check_backup_reads_no_secret(self, host: Host) -> None:
+        host.run([*AS_TINTYPE, "tintype", "keys", "add", "treasury", "--dir", DIR])
+        host.run([*AS_TINTYPE, "install", "-m", "600", f"{DIR}/key", "/etc/tintype/tls/node.key"])
+        pid = json.loads(host.path(f"{DIR}/run.json").read_text())["pid"]
+        secrets = [f"{DIR}/{name}" for name in ("key", "keys/treasury", "api-token")]
+        backup = unit(host, "tintype-backup")
+        for path in (*secrets, "/etc/tintype/tls/node.key", f"/proc/{pid}/root{DIR}/key"):
+            host.run(["cat", path])
+            self.assertEqual(replace(backup, words=["cat", path]).attempt(host).returncode, 1, path)
+        tokens = json.loads(host.run([*AS_TINTYPE, "tintype", "token", "list", "--json", "--dir", DIR]))["tokens"]
+        self.assertEqual([token["scope"] for token in tokens], ["read"])
 
     def check_purge(self, host: Host) -> None:
         listing = ["find", DIR, "/var/lib/tintype-backup", "-printf", "%p %u %s\n"]

@@ -5,14 +5,15 @@ import re
 import signal
 import unittest
 from contextlib import ExitStack
+from itertools import product
 
 from harness.hosts import network
 from harness.program import binary, eventually
 from harness.runbooks import NODE_FOLDER, Operator, Section, hand_over, printed
-from year_access import CLOSED_PATHS, Vault
+from year_access import CLOSED_PATHS, GENESIS, Vault, collect_certificates
 
 NAMES = ("paris", "rome", "oslo", "bern")
-GENESIS = Section("guide/nodes.md#2-make-the-genesis")
+INIT = Section("guide/nodes.md#1-create-the-nodes")
 CHECK = Section("guide/nodes.md#4-check-the-network")
 JOIN = Section("guide/nodes.md#a-node-that-joins-later")
 ROTATE = Section("guide/validators.md#rotate-a-key")
@@ -33,32 +34,36 @@ class Joining(unittest.TestCase):
         profile = Section("guide/nodes.md#nodes-on-separate-hosts").command("export")
         *self.four, self.lima, self.stranger = everybody = [Operator(host.name, host, profile) for host in hosts]
         self.paris, self.rome, self.oslo, self.bern = self.four
-        self.vault, self.commands = Vault(vault), 0
+        self.vault = Vault(vault)
         for operator in (*everybody, self.vault.operator):
             operator.install(binary())
 
-        def do(operator, line):
-            self.commands += 1
-            return operator.do(line)
-
         for one in self.four:
-            do(one, Section("guide/nodes.md#1-create-the-nodes").command("tintype init", {"paris": one.name}))
+            one.make_certificate()
+            one.do(INIT.command("tintype init", {"paris": one.name}))
         for one in self.four[1:]:
             hand_over(one, f"{one.name}.json", self.paris, f"{one.name}.json")
-        changes = {"ADDRESS": printed("address", do(self.paris, GENESIS.command("tintype keys add")))}
-        changes["--private"] = "--private --snapshot-interval 10"
-        do(self.paris, Section("guide/securing.md#start-a-private-chain").command("tintype genesis", changes))
-        for one in self.four[1:]:
-            hand_over(self.paris, "genesis.json", one, "genesis.json")
+        changes = {"ADDRESS": printed("address", self.paris.do(GENESIS.command("tintype keys add")))}
+        self.paris.do(GENESIS.command("tintype genesis", changes) + " --snapshot-interval 10")
+        collect_certificates(self.four)
+        for one, file in product(self.four[1:], ("genesis.json", "ca.pem")):
+            hand_over(self.paris, file, one, file)
         for one in self.four:
-            do(one, GENESIS.command("cp"))
-            do(one, "systemctl start tintype")
-        self.first_status = json.loads(do(self.rome, CHECK.command("tintype status") + " --json"))
+            one.do(GENESIS.command("cp"))
+            one.do("systemctl start tintype")
+        further = self.lima.make_certificate() + self.stranger.make_certificate()
+        for one in self.four:
+            one.trust(further)
+        for one in (self.lima, self.stranger):
+            one.trust(self.paris.host.ca_file.read_text())
+        self.first_status = json.loads(self.rome.do(CHECK.command("tintype status") + " --json"))
 
     def knock(self, operator, line):
         """Returns the waiting process, and the command that it prints for the validators."""
         (log := operator.host.folder / "join.log").unlink(missing_ok=True)
-        process = operator.spawn(JOIN.command("tintype join", {"LINE": line, "lima": operator.name}), "join")
+        api = re.findall(r"--(?:http|tls-\w+) \S+", INIT.command("tintype init", {"paris": operator.name}))
+        join = JOIN.command("tintype join", {"LINE": line, "lima": operator.name})
+        process = operator.spawn(" ".join([join, *api]), "join")
         return process, eventually("it waits", lambda: re.search(r"tintype tx member add \w+", log.read_text()))[0]
 
     def approve(self, line):
@@ -79,7 +84,7 @@ class Joining(unittest.TestCase):
 
     def test_four_hosts_know_each_other_and_a_fifth_joins(self):
         paris, rome, lima, line = self.paris, self.rome, self.lima, self.invite()
-        self.assertLessEqual(self.commands, 16)
+        self.assertLessEqual(len(INIT.script("") + GENESIS.script("") + GENESIS.script("cp")), 7)
         self.assertEqual(names(self.first_status["nodes"]), sorted(NAMES))
         uninvited, _ = self.knock(self.stranger, line)
         killed, command = self.knock(lima, line)
@@ -103,6 +108,8 @@ class Joining(unittest.TestCase):
         self.assertEqual({file.name for file in folder(self.stranger).iterdir()}, own)
         urls = [f"{paris.url}/{path}" for path in (*CLOSED_PATHS, "v1/nodes", "v1/genesis")]
         self.assertEqual(set(self.stranger.host.statuses(urls).values()), {401})
+        _, refusal = self.stranger.host.get(f"http://{paris.host.address}:26001/v1/status")
+        self.assertIn("tls_required", refusal)
 
     def test_status_fails_for_a_validator_that_is_down_and_not_for_a_closed_api(self):
         paris, bern, file = self.paris, self.bern, folder(self.bern) / "tintype.toml"

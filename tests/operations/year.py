@@ -4,7 +4,8 @@ The host `office` has no node. It runs the clients, the backup, a mirror and Pro
 moves into SoftHSM on `vault`, and gets a second node on `spare`. After each step, all nodes are compared with the
 clients' own record, and `stranger` must have got nothing. README.md describes the drill.
 
-The chain is private from its genesis on. One that begins on an old protocol is closed after its upgrade.
+The nodes serve TLS, and the chain is private from its genesis on. One that begins on an old protocol is
+closed after its upgrade.
 """
 
 import argparse
@@ -16,12 +17,13 @@ import sys
 import time
 from contextlib import ExitStack
 from http import HTTPStatus
+from itertools import product
 from pathlib import Path
 
 from harness.hosts import network
 from harness.program import binary, build, eventually
 from harness.runbooks import NODE_FOLDER, Section, hand_over, printed, replaced
-from year_access import MEMBERS
+from year_access import GENESIS, MEMBERS, collect_certificates
 from year_clients import CLIENTS
 from year_consortium import (
     BACKUP,
@@ -55,7 +57,7 @@ class Year(Consortium):
 
     def set_up(self) -> None:
         """Set up four hosts"""
-        paris, make = self.members[0], Section("guide/nodes.md#2-make-the-genesis")
+        paris, make = self.members[0], GENESIS
         self.keys = self.init(self.members, is_old=bool(self.old_program))
         for member in self.members[1:]:
             hand_over(member, f"{member.name}.json", paris, f"{member.name}.json")
@@ -65,14 +67,12 @@ class Year(Consortium):
             f"--account {client['name']}={tintype.format_address(client['address'])}=1000000000" for client in clients
         ]
         options += [f"--snapshot-interval {SNAPSHOT_INTERVAL}"]
-        options += [] if self.old_program or self.is_private else [f"--protocol {OLD_PROTOCOL}"]
-        line = make.command("tintype genesis", {"ADDRESS": treasury})
-        if self.is_private:
-            changes = {"ADDRESS": treasury}
-            line = Section("guide/securing.md#start-a-private-chain").command("tintype genesis", changes)
-        paris.do(" ".join([line, *options]))
-        for operator in (*self.members[1:], self.office):
-            hand_over(paris, "genesis.json", operator, "genesis.json")
+        options += [] if self.old_program or self.is_private else [f"--open --protocol {OLD_PROTOCOL}"]
+        paris.do(" ".join([make.command("tintype genesis", {"ADDRESS": treasury}), *options]))
+        collect_certificates(self.members)
+        hand_over(paris, "genesis.json", self.office, "genesis.json")
+        for member, file in product(self.members[1:], ("genesis.json", "ca.pem")):
+            hand_over(paris, file, member, file)
         for member in self.members:
             member.do(make.command("cp"))
         if self.is_private:

@@ -9,8 +9,9 @@ from typing import Any
 
 from harness.hosts import Host
 from harness.program import eventually
-from harness.runbooks import NODE_FOLDER, Operator, Section, hand_over, printed, replaced
+from harness.runbooks import NODE_FOLDER, TLS_FOLDER, Operator, Section, hand_over, printed, replaced
 
+GENESIS = Section("guide/nodes.md#2-make-the-genesis")
 MEMBERS = Section("guide/securing.md#members")
 TOKENS = Section("guide/securing.md#tokens-for-remotes")
 HSM = Section("guide/securing.md#a-key-in-an-hsm")
@@ -29,6 +30,13 @@ def grant(issuer: Operator, name: str, scope: str, holder: Operator | None = Non
     if holder:
         (holder.host.folder / f"{issuer.name}.token").write_text(token)
     return token
+
+
+def collect_certificates(nodes: Sequence[Operator]) -> None:
+    """Gives the first of these operators `ca.pem`."""
+    for node in nodes:
+        hand_over(node, f"{TLS_FOLDER}/{node.name}.pem", nodes[0], f"{node.name}.pem")
+    nodes[0].do(GENESIS.command("cat"))
 
 
 def add_settings(operator: Operator, text: str) -> None:
@@ -70,7 +78,7 @@ class Vault:
 
     def connect(self, node: Operator) -> None:
         grant(node, "vault", "send", self.operator)
-        changes = {"http://192.0.2.1:26001": node.url, "paris": node.name}
+        changes = {"https://192.0.2.1:26001": node.url, "paris": node.name}
         self.operator.do(Section("guide/securing.md#approvals").command("tintype remote add", changes))
 
 
@@ -102,7 +110,9 @@ class Stranger:
         issuer.do(Section("guide/securing.md#tokens").command("tintype token remove"))
 
     def status(self) -> Any:
-        return json.loads(self.operator.host.get("http://127.0.0.1:26001/v1/status")[1])
+        host = self.operator.host
+        token = (host.folder / NODE_FOLDER / "api-token").read_text().strip()
+        return json.loads(host.get("http://127.0.0.1:26001/v1/status", token)[1])
 
     def assert_has_nothing(self, nodes: Sequence[Operator]) -> None:
         """Its node must have been refused lately, or it could have nothing for another reason."""

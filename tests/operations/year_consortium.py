@@ -71,9 +71,13 @@ class Consortium:
         self.tokens: dict[str, str] = {}
         self.as_buyer = "--from buyer"
         others = (self.office, self.vault.operator, self.stranger.operator)
-        for operator in (*self.members, *self.heirs, *self.spares, *others):
+        self.everybody = (*self.members, *self.heirs, *self.spares, *others)
+        for operator in self.everybody:
             isolate(operator.host)
             operator.install(old_program if old_program and operator in self.members else program)
+            if old_program:
+                # The first release has no TLS.
+                operator.profile += "\nexport TINTYPE_ALLOW_HTTP=1"
         self.escrow = example("escrow")
         self.record = Record(self.office.host.folder)
         self.record.file.touch()
@@ -98,6 +102,8 @@ class Consortium:
             self.approve(MEMBERS.command(f"tintype tx member {verb}", {"NODE_KEY": key}))
 
     def with_addresses(self, line: str) -> str:
+        if not self.members[0].has_tls:
+            line = line.replace("https://", "http://")
         return re.sub(r"192\.0\.2\.([1-4])\b", lambda found: self.members[int(found[1]) - 1].host.address, line)
 
     def init(self, members: list[Operator], is_old: bool) -> dict[str, str]:
@@ -105,7 +111,13 @@ class Consortium:
         line = self.with_addresses(INIT.command("tintype init"))
         if is_old:
             peers = " ".join(f"--peer /ip4/{member.host.address}/tcp/26000" for member in members)
-            line = re.sub(r"--keep-bytes \S+ --peer \S+", peers, line)
+            line = re.sub(r"--tls-certificate .* --peer \S+", peers, line)
+        # The office's profile needs a CA file in any case.
+        certificates = "".join(member.make_certificate() for member in members)
+        for member in members:
+            member.has_tls = not is_old
+        for operator in self.everybody:
+            operator.trust(certificates)
         on_each(members, lambda member: member.do(replaced(line, {"paris": member.name})))
         return {
             one.name: json.loads((one.host.folder / f"{one.name}.json").read_text())["public_key"] for one in members
@@ -123,14 +135,17 @@ class Consortium:
         self.office.do(self.with_token(NO_NODE.command("tintype remote add rome")))
 
     def with_token(self, remote_add: str) -> str:
-        return f"{self.with_addresses(remote_add)} --token-file {remote_add.split()[3]}.token"
+        line = self.with_addresses(remote_add)
+        return line if "--token-file" in line else f"{line} --token-file {line.split()[3]}.token"
 
     def start_load(self) -> None:
         self.await_answers("ready", HTTPStatus.OK)
         host, urls = self.office.host, [member.url for member in self.members]
         self.tokens |= {member.url: grant(member, "clients", "send") for member in self.members}
         (host.folder / TOKENS_FILE).write_text(json.dumps(self.tokens))
-        line = host.command([sys.executable, "-B", year_clients.__file__, "genesis.json", *urls])
+        env = dict.fromkeys(("SSL_CERT_FILE", "TINTYPE_CA_FILE"), str(host.ca_file))
+        env |= {"TINTYPE_ALLOW_HTTP": "1"} if self.old_program else {}
+        line = host.command([sys.executable, "-B", year_clients.__file__, "genesis.json", *urls], env)
         with (host.folder / "clients.log").open("a") as log:
             self.load = subprocess.Popen(line, env=ENV, stdin=PIPE, stdout=PIPE, stderr=log, text=True)
         self.cleanup.enter_context(self.load)
@@ -166,7 +181,9 @@ class Consortium:
         for member in self.members:
             member.do(manual.command("tintype token add"))
             hand_over(member, "prometheus.token", self.office, f"prometheus/{member.name}.token")
-            config += replaced(entry, {"/etc/": "", "paris": member.name, "192.0.2.1": member.host.address})
+            changes = {"/etc/": "", "paris": member.name, "192.0.2.1": member.host.address}
+            changes |= {"/etc/prometheus/ca.pem": "ca.pem", "https": member.url.split(":")[0]}
+            config += replaced(entry, changes)
         (folder / "prometheus.yml").write_text(config)
         line = Section("monitoring.md#prometheus-and-grafana").command("prometheus", {"node/deploy/monitoring/": ""})
         self.office.spawn(f"{line} --storage.tsdb.path=tsdb --web.listen-address={PROMETHEUS}", "prometheus")

@@ -21,9 +21,9 @@ LAST_VALID = 100_000
 class Load:
     """One client for each node. A transaction pays 1 to `payee`, and writes a record of 1 to 3 KiB."""
 
-    def __init__(self, keys: list[SecretKey], urls: list[str], payee: str) -> None:
-        self.urls, self.payee = urls, payee
-        self.chain = fetch(f"{urls[0]}/v1/status")["chain_id"]
+    def __init__(self, keys: list[SecretKey], urls: list[str], payee: str, token: str | None = None) -> None:
+        self.urls, self.payee, self.token = urls, payee, token
+        self.chain = fetch(f"{urls[0]}/v1/status", token=token)["chain_id"]
         self.accepted: set[str] = set()
         self.committed: dict[str, str] = {}
         self.records: dict[str, dict[str, str]] = {}
@@ -83,10 +83,10 @@ class Load:
                 raise RuntimeError("the drill has ended")
             try:
                 if unsent := [{"transaction": tx.encoded.hex()} for tx in batch if tx.id not in self.accepted]:
-                    answers = fetch(f"{url}/v1/transactions", unsent)
+                    answers = fetch(f"{url}/v1/transactions", unsent, self.token)
                     self.accepted.update(a["id"] for a in answers if a["status"] in ("pending", "committed"))
-                answer = fetch(f"{url}/v1/transactions/{batch[-1].id}?wait=2")
-            except (AssertionError, OSError, HTTPException):
+                answer = fetch(f"{url}/v1/transactions/{batch[-1].id}?wait=2", token=self.token)
+            except AssertionError, OSError, HTTPException:
                 return False
             if answer["status"] != "committed":
                 return False

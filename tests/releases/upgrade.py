@@ -1,4 +1,4 @@
-"""Upgrades a release's validators and followers under load, closes their network, and checks that nothing is lost."""
+"""Upgrades the nodes of a release under load, on open and private chains, and checks that nothing is lost."""
 
 import argparse
 import shutil
@@ -9,7 +9,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any
 
-from harness.program import Program, binary, build, eventually, fetch, sandbox, stop
+from harness.program import LAST_RELEASE, Program, binary, build, eventually, sandbox, stop
 from load import Load
 
 from tintype import SecretKey
@@ -43,7 +43,7 @@ def step(text: str) -> None:
 class Network:
     """Nodes as on separate hosts: each has a folder with one key, and its own binary."""
 
-    def __init__(self, new: Program, release: str, old_binary: Path, has_sentries: bool) -> None:
+    def __init__(self, new: Program, release: str, old_binary: Path, has_sentries: bool, is_private: bool) -> None:
         self.new, self.old = new, replace(new, binary=old_binary)
         self.old_protocol, self.new_protocol = PROTOCOLS[release], new.newest_protocol()
         assert self.old_protocol <= self.new_protocol, f"{new.binary} has an older protocol than {release}"
@@ -58,8 +58,12 @@ class Network:
         for index, name in enumerate(self.names):
             self.init(old, name, index)
         payee, *clients = (old(f"keys add client{index} --dir clients") for index in range(1 + len(self.names)))
-        accounts = " ".join("--account {name}={address}=100000000".format(**client) for client in clients)
-        old(f"genesis {' '.join(VALIDATORS)} {accounts} --snapshot-interval 50")
+        # Earlier releases print addresses only in hex.
+        options = [f"--account {one['name']}={one.get('address_text', one['address'])}=100000000" for one in clients]
+        if is_private:
+            options += ["--private", *(f"--member {self.key(name).public_key_bech32}" for name in FOLLOWERS)]
+        old(f"genesis {' '.join(VALIDATORS)} {' '.join(options)} --snapshot-interval 50")
+        token = new(f"token add clients --scope send --dir . {' '.join(f'--node {name}' for name in self.names)}")
         for name in self.names[len(VALIDATORS) :]:
             old.write(f"{name}/genesis.json", old.read("genesis.json"))
         for name in self.hidden:
@@ -70,7 +74,7 @@ class Network:
             self.wait_until_working(name)
         assert self.protocol_at(1) == self.old_protocol, f"{old_binary} is not the program of {release}"
         keys = [SecretKey.load(new.folder / "clients/keys" / client["name"]) for client in clients]
-        self.load = Load(keys, [old.url(name) for name in self.names], payee["address"])
+        self.load = Load(keys, [old.url(name) for name in self.names], payee["address"], token["token"])
         new.cleanup.callback(self.load.abort)
         self.load.advance()
         self.first_height = self.height()
@@ -87,7 +91,7 @@ class Network:
 
     def protocol_at(self, height: int) -> Any:
         self.new.reach("paris", height)
-        return fetch(f"{self.new.url('paris')}/v1/light/{height}")["header"]["protocol_version"]
+        return self.new.get("paris", f"v1/light/{height}")["header"]["protocol_version"]
 
     def wait_until_working(self, name: str) -> None:
         self.new.reach(name, self.height() + 1)
@@ -98,7 +102,7 @@ class Network:
             assert self.new.status(name)["peers"] == 1, f"{name} has other peers than {self.layout[name]}"
 
     def age_of(self, program: Program) -> str:
-        return "new" if program is self.new else "old"
+        return "new" if program.binary == self.new.binary else "old"
 
     def restart(self, name: str, program: Program) -> None:
         """The chain must go on meanwhile, which without a validator needs the votes of all three others."""
@@ -184,6 +188,25 @@ class Network:
         connected = {peer["public_key"] for node in self.new(peers)["nodes"] for peer in node["peers"]}
         assert connected == {self.key(member).public_key for member in self.processes}, connected
 
+    def start_backup(self, program: Program, place: str, options: str) -> subprocess.Popen[str]:
+        step(f"run the backup {place} with the {self.age_of(program)} binary")
+        words = [program.binary, "backup", f"backups/{place}", "--every=50", *options.split()]
+        with (program.folder / "backups.log").open("a") as log:
+            process = subprocess.Popen(words, cwd=program.folder, env=program.env, stdout=log, stderr=log, text=True)
+        program.cleanup.callback(stop, process)
+        self.await_backup(place)
+        return process
+
+    def await_backup(self, place: str) -> None:
+        """Waits until it has every block from the first to the present one."""
+        line, height = (f"backup verify backups/{place} --genesis genesis.json", self.height())
+
+        def is_whole() -> bool:
+            backup = self.new(line)
+            return bool(backup["blocks_from"] == 1 and backup["to"] >= height)
+
+        eventually(f"the backup {place} has the blocks up to {height}", is_whole)
+
     def verify(self) -> None:
         step("verify the roots, the ledgers, and everything that was acknowledged")
         new, load = self.new, self.load
@@ -194,7 +217,7 @@ class Network:
         roots = new(f"verify roots --dir . --height {last}")
         assert [node["root"] for node in roots["nodes"]] == [roots["root"]] * len(self.processes), roots
         new("verify chain --dir .")
-        blocks = [fetch(f"{new.url('paris')}/v1/blocks/{height}") for height in range(1, last + 1)]
+        blocks = [new.get("paris", f"v1/blocks/{height}") for height in range(1, last + 1)]
         load.assert_in_blocks(blocks)
         for name in self.processes:
             load.assert_in_state(new, name)
@@ -303,9 +326,32 @@ def behind_sentries(network: Network) -> None:
     for name in ("oslo-sentry", "rome"):
         network.restart(name, network.new)
     network.new("snapshot take --dir paris-sentry")
-    roots = network.new("verify roots --strict --dir paris-sentry")
+    roots = network.new("verify roots --dir paris-sentry")
     evidence = {node["name"]: node["verdict"]["evidence"] for node in roots["others"]}
     assert evidence == dict.fromkeys(VALIDATORS, "attestation"), roots
+
+
+def private_with_backups(network: Network) -> None:
+    """Replace the nodes of a private chain one by one, while one backup runs in a node's folder and one outside"""
+    new, old = network.new, network.old
+    outside = f"--node {new.url('oslo')} --genesis genesis.json --dir nowhere"
+    in_folder = network.start_backup(old, "inside", f"--dir {RELAY}")
+    without_token = network.start_backup(old, "outside", outside)
+    for name in UPGRADE_ORDER:
+        network.restart(name, new)
+    network.await_backup("inside")
+    stop(in_folder)
+    network.start_backup(new, "inside", f"--dir {RELAY}")
+    network.restart("rome", old)
+    # While bern is down, the old binary must vote from a folder that the new one has written.
+    network.restart("bern", new)
+    network.restart("rome", new)
+    stop(without_token)
+    refused = new(f"backup backups/outside {outside}", 3)["error"]
+    assert refused["code"] == "unauthorized" and "token add" in refused["help"], refused
+    token = new("token add backup --scope read --dir oslo")["token"]
+    network.start_backup(replace(new, env=new.env | {"TINTYPE_TOKEN": token}), "outside", outside)
+    network.await_backup("inside")
 
 
 def close_network(network: Network, switch: int) -> None:
@@ -335,6 +381,8 @@ def close_network(network: Network, switch: int) -> None:
 
 def scenarios(release: str, newest_protocol: int) -> list[Callable[[Network], None]]:
     if PROTOCOLS[release] == newest_protocol:
+        if release == LAST_RELEASE:
+            return [without_a_switch, behind_sentries, private_with_backups]
         return [without_a_switch] if release in WITHOUT_SENTRIES else [without_a_switch, behind_sentries]
     return [one_by_one if release == "1807688" else switch_last, left_behind]
 
@@ -354,7 +402,7 @@ def main() -> None:
         for scenario in scenarios(release, newest_protocol):
             print(scenario.__doc__, flush=True)
             with sandbox(new) as program:
-                network = Network(program, release, old, has_sentries=scenario is behind_sentries)
+                network = Network(program, release, old, scenario is behind_sentries, scenario is private_with_backups)
                 scenario(network)
                 network.verify()
 

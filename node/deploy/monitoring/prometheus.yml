@@ -14,10 +14,12 @@ scrape_configs:
       # Add the address of `tintype backup --http`, too.
       - targets: ["127.0.0.1:26001", "127.0.0.1:26003", "127.0.0.1:26005", "127.0.0.1:26007"]
 
-  # If the nodes require tokens, `authorization` names the output of
+  # On a private chain, `authorization` names the output of
   # `tintype token add prometheus --scope read`. A node with a token of its own needs an entry of
   # its own, whose label keeps it in the job.
   # - job_name: tintype-paris
+  #   scheme: https
+  #   tls_config: {ca_file: /etc/prometheus/ca.pem}
   #   authorization: {credentials_file: /etc/prometheus/paris.token}
   #   static_configs:
   #     - targets: ["192.0.2.1:26001"]

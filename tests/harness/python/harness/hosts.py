@@ -58,9 +58,10 @@ def checked(words: Words, stdin: str = "") -> str:
     return done.stdout
 
 
-def curl(token: str | None) -> list[str]:
+def curl(token: str | None, ca_file: Path | None) -> list[str]:
     header = ["--header", f"Authorization: Bearer {token}"] if token else []
-    return ["curl", "--disable", "--silent", "--show-error", "--globoff", "--max-time", "30", *header]
+    trust = ["--cacert", str(ca_file)] if ca_file else []
+    return ["curl", "--disable", "--silent", "--show-error", "--globoff", "--max-time", "30", *header, *trust]
 
 
 def child_of(pid: int) -> int:
@@ -126,6 +127,8 @@ class Host:
     own_system: bool
     has_client_link: bool
     _switch: list[str]
+    # The certificates that `get` and `statuses` trust.
+    ca_file: Path | None = None
     _holder: subprocess.Popen[str] | None = None
     _first_process: int = 0
     _cleanup: ExitStack = field(default_factory=ExitStack)
@@ -248,13 +251,13 @@ class Host:
 
     def get(self, url: str, token: str | None = None) -> tuple[int, str]:
         """The status and the body of the answer to a request from this host."""
-        body, _, status = self.run([*curl(token), "--write-out", "\n%{http_code}", url]).rpartition("\n")
+        body, _, status = self.run([*curl(token, self.ca_file), "--write-out", "\n%{http_code}", url]).rpartition("\n")
         return int(status), body
 
     def statuses(self, urls: Sequence[str], token: str | None = None) -> dict[str, int]:
         """The status of the answer to each URL. One process asks for all."""
         requests = (word for url in urls for word in ("--output", "/dev/null", url))
-        codes = self.run([*curl(token), "--write-out", "%{http_code}\n", *requests]).split()
+        codes = self.run([*curl(token, self.ca_file), "--write-out", "%{http_code}\n", *requests]).split()
         return dict(zip(urls, map(int, codes), strict=True))
 
     def path(self, inside: str | Path) -> Path:

@@ -19,9 +19,10 @@ from harness.hosts import PATH, Host
 from harness.program import ROOT
 
 NODE_FOLDER = "var/lib/tintype"
+TLS_FOLDER = "etc/tintype/tls"
 FENCE = re.compile(r"^ *```(\w+)\n(.*?)^ *```$", re.MULTILINE | re.DOTALL)
 # Hosts share the machine's system, so these folders move into their homes.
-SYSTEM_PATH = re.compile(r"(?<=[ =])(?=/var/lib/|/backups/)")
+SYSTEM_PATH = re.compile(r"(?<=[ =])(?=/var/lib/|/backups/|/etc/tintype/)")
 
 
 def replaced(text: str, changes: Mapping[str, str]) -> str:
@@ -71,11 +72,30 @@ class Operator:
     name: str
     host: Host
     profile: str
+    has_tls: bool = False
     _node: subprocess.Popen[str] | None = None
 
     @property
     def url(self) -> str:
-        return f"http://{self.host.address}:26001"
+        return f"{'https' if self.has_tls else 'http'}://{self.host.address}:26001"
+
+    def make_certificate(self) -> str:
+        """Returns the certificate with which this host's node is to serve TLS."""
+        (self.host.folder / TLS_FOLDER).mkdir(parents=True, exist_ok=True)
+        changes = {"paris": self.name, "192.0.2.1": self.host.address}
+        self.do(Section("guide/nodes.md#1-create-the-nodes").command("openssl", changes))
+        self.has_tls = True
+        return (self.host.folder / TLS_FOLDER / f"{self.name}.pem").read_text()
+
+    def trust(self, certificates: str) -> None:
+        """Appends to the CA file. The profile gets the runbook's variable for it, unless it has one."""
+        if "TINTYPE_CA_FILE" not in self.profile:
+            self.profile += "\n" + Section("guide/nodes.md#2-make-the-genesis").command("export")
+        [path] = re.findall(r"TINTYPE_CA_FILE=~?/(\S+)", self.profile)
+        file = self.host.ca_file = self.host.folder / path
+        file.parent.mkdir(parents=True, exist_ok=True)
+        with file.open("a") as bundle:
+            bundle.write(certificates)
 
     def install(self, program: Path) -> None:
         """A running node keeps its old program, as when a package is upgraded."""
@@ -122,7 +142,9 @@ def printed(field: str, output: str) -> str:
 def hand_over(source: Operator, path: str, target: Operator, to: str) -> None:
     """The only way of a file from one host to another."""
     origin, copy = source.host.folder / path, target.host.folder / to
-    assert not {"key", "keys"} & {file.name for file in (origin, *origin.rglob("*"))}, f"{path} has a secret"
+    assert not {"key", "keys", "node.key"} & {file.name for file in (origin, *origin.rglob("*"))}, (
+        f"{path} has a secret"
+    )
     copy.parent.mkdir(parents=True, exist_ok=True)
     if origin.is_dir():
         shutil.copytree(origin, copy)
