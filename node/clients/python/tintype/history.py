@@ -66,8 +66,9 @@ class History(Iterator[TransactionDetail]):
     def _check_searched(self, height: int) -> None:
         """Raises `incomplete` if blocks are missing above `height`."""
         if not self._allow_incomplete and self.missing and self.missing[-1][1] > height:
-            message = f"the history is incomplete: no node that was asked has searched the blocks {gaps_text(self.missing)}"
-            raise incomplete(message, "add a node that has these blocks, or use `tintype mirror` with a backup", self.missing)
+            why = f"no node that was asked has searched the blocks {gaps_text(self.missing)}"
+            remedy = "add a node that has these blocks, or use `tintype mirror` with a backup"
+            raise incomplete(f"the history is incomplete: {why}", remedy, self.missing)
 
 
 def gaps_text(missing: Sequence[Heights]) -> str:
