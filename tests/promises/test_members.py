@@ -8,15 +8,8 @@ from dataclasses import replace
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
-from harness.program import HTTP, eventually, fetch, request, stop, text_of
+from harness.program import HTTP, eventually, request, stop, text_of
 from harness.scene import Scene, hurry
-
-
-def status_of(url, **headers):
-    try:
-        return HTTP.open(urllib.request.Request(url, headers=headers)).status
-    except urllib.error.HTTPError as error:
-        return error.code
 
 
 class Members(Scene):
@@ -69,7 +62,7 @@ class Members(Scene):
         program.reach("late", program("tx transfer alice bob 1 --dir grown")["height"])
 
         def roles():
-            return sorted(peer["role"] for peer in fetch(f"{program.url('late')}/v1/peers")["peers"])
+            return sorted(peer["role"] for peer in program.get("late", "v1/peers")["peers"])
 
         eventually(
             "it is a peer like the others",
@@ -83,10 +76,10 @@ class Members(Scene):
         before = program("tx transfer alice bob 1 --dir open")["height"]
         program.reach("visitor", before)
         url = f"{program.url('open/node0')}/v1/status"
-        self.assertEqual(status_of(url, Forwarded="for=192.0.2.1"), 200)
+        self.assertEqual(request(url)[0], 200)
         self.assertEqual(program("tx network private --dir open")["cut_off"], [key])
         self.await_refusal("visitor")
-        self.assertEqual((status_of(url), status_of(url, Forwarded="for=192.0.2.1")), (200, 401))
+        self.assertEqual(request(url)[0], 401, "a bare proxy on this host would look the same")
         program("testnet down --dir open")
         self.restore(f"open/node0 --to-height {before}", "again")
         self.assertTrue(program("query members --dir again")["private"])
@@ -101,7 +94,8 @@ class Members(Scene):
         program("snapshot take --dir live")
         program("tx validator add node0 --power 5 --dir live")
         program(f"tx member remove {key} --dir live")
-        program.start_testnet(f"--dir copy --fork {program.url('live/node0')}")
+        reader = replace(program, env=program.env | {"TINTYPE_TOKEN": program.token("live/node0")})
+        reader.start_testnet(f"--dir copy --fork {program.url('live/node0')}")
         self.assertEqual(program("query members --dir copy")["members"], [])
 
 

@@ -167,8 +167,8 @@ class Sentries(unittest.TestCase):
         program(f"remote add lima {program.url('lima-sentry')} --dir paris")
         program(line)
 
-    def test_only_an_open_api_of_a_sentry_shows_its_validator_and_is_reported(self):
-        program, processes = self.program, self.start({name: f"{name}-sentry" for name in VALIDATORS})
+    def test_an_open_api_of_a_sentry_shows_its_validator_only_with_a_token(self):
+        program, processes = (self.program, self.start({name: f"{name}-sentry" for name in VALIDATORS}))
         self.await_tolerance("paris-sentry", 1)
         address = f"/tcp/{self.ports['paris']}"
         for route in ("v1/peers", "v1/status", "v1/nodes", "v1/validators", "v1/upgrade", "metrics"):
@@ -183,20 +183,16 @@ class Sentries(unittest.TestCase):
         stop(processes["paris-sentry"])
         # The node takes this address for an outer one, and yet no other host can reach it.
         program.configure("paris-sentry", 'address = "127.0.0.1:', 'address = "[::ffff:127.0.0.1]:')
-        opened = program.start_node("paris-sentry")
-        [notice] = eventually("the sentry warns", lambda: program.status("paris-sentry")["notices"])
-        for text in self.check("paris-sentry"):
-            self.assertIn(notice, text)
-        stop(opened)
-        program.configure("paris-sentry", "[http]", "[http]\n" + re.search("`(.*?)`", notice)[1])
-        program.spawn("node --dir paris-sentry", "paris-sentry/node.log")
-
-        def knows_its_role():
-            return program("status --dir paris-sentry")["fault_tolerance"]
-
-        eventually("the sentry has a figure again", knows_its_role)
-        self.assertNotIn("/v1/peers", "".join(self.check("paris-sentry")))
-        self.assertEqual(request(f"http://127.0.0.1:{self.ports['paris-sentry'] + 1}/v1/peers")[0], 401)
+        program(f"remote add paris {program.url('paris')} --dir paris-sentry")
+        program.start_node("paris-sentry")
+        eventually("a token shows the address", lambda: address in str(program.get("paris-sentry", "v1/peers")))
+        self.assertIn(program.url("paris"), str(program.get("paris-sentry", "v1/network")))
+        for route in ("v1/peers", "v1/status", "v1/nodes", "v1/network"):
+            code, text = request(f"{program.url('paris-sentry')}/{route}")
+            self.assertEqual(code, 200)
+            self.assertNotIn(address, text)
+            self.assertNotIn(program.url("paris"), text)
+        self.assertEqual(program.status("paris-sentry")["notices"], [])
 
     def test_a_chain_that_is_restored_on_separate_hosts_begins_behind_its_sentries(self):
         program, names = self.program, ("paris", "rome")

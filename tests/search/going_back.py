@@ -5,7 +5,7 @@ from copy import copy
 from dataclasses import replace
 
 from layouts import complete_layout
-from nodes import command, succeed
+from nodes import APP_TOKEN, command, succeed
 from operating import dismiss
 from promises import Promise, expect
 from reading import balances
@@ -81,12 +81,13 @@ def fork(world: World) -> None:
         return
     world.note(f"fork {node.name}")
     options = ["--validators", 1, "--base-port", world.program.reserve_ports(), "--detach", "--dir", folder]
-    succeed(world.program, "testnet", "--fork", node.url, *options)
+    with_token = replace(world.program, env=world.program.env | {"TINTYPE_TOKEN": APP_TOKEN})
+    succeed(with_token, "testnet", "--fork", node.url, *options)
     genesis = world.program.read(f"{folder.name}/genesis.json")
     answer = succeed(world.program, "query", "accounts", "--dir", folder)
     carried = succeed(world.program, "query", "block", genesis["continues"]["height"] + 1, "--dir", folder)
     for words in (["verify", "roots"], ["status"]):
-        code, _ = command(world.program, *words, "--node", node.url, "--dir", folder)
+        code, _ = command(with_token, *words, "--node", node.url, "--dir", folder)
         expect(code, Promise.VERDICT, f"`{' '.join(words)}` passes for a node of another chain than its genesis")
     succeed(world.program, "testnet", "down", "--dir", folder)
     world.chain.advance()

@@ -15,6 +15,7 @@ from urllib.parse import parse_qs, urlsplit
 
 from harness.program import request
 from harness.proxy import UNKNOWN_PATH
+from nodes import APP_TOKEN
 
 from tintype import Transaction, Transfer
 from tintype.codec import decode
@@ -92,14 +93,15 @@ class Liar:
 
     def get(self, path: str) -> Any:
         """The node's answer, or `None` for an error."""
-        status, text = request(self.node + path)
+        status, text = request(self.node + path, token=APP_TOKEN)
         return json.loads(text) if status == 200 else None
 
     def proof_of(self, id: str) -> Any:
         return self.get(f"/v1/transactions/{id}?proof=true")
 
     def post(self, transactions: list[Transaction]) -> Any:
-        return json.loads(request(f"{self.node}/v1/transactions", [tx.encoded.hex() for tx in transactions])[1])
+        bodies = [tx.encoded.hex() for tx in transactions]
+        return json.loads(request(f"{self.node}/v1/transactions", bodies, APP_TOKEN)[1])
 
     def release(self) -> None:
         """Passes on what it has withheld, as a dishonest node can at any time."""

@@ -25,6 +25,8 @@ from tintype import SecretKey
 PANIC = 101
 PROBE_SECONDS = 20
 SENTRY_SUFFIX = "-sentry"
+# Operators give this token to every node, so that users can go on when the chain becomes private.
+APP_TOKEN_NAME, APP_TOKEN = "apps", "tttok_" + "5" * 64
 
 
 class Layout(Enum):
@@ -86,6 +88,18 @@ def succeed(program: Program, *words: object, promise: Promise = Promise.LIVE, c
     return document
 
 
+def app_token_file(program: Program) -> Path:
+    file = program.folder / "apps.token"
+    if not file.exists():
+        file.touch(0o600)
+        file.write_text(APP_TOKEN)
+    return file
+
+
+def add_remote(program: Program, name: str, url: str, folder: Path) -> None:
+    succeed(program, "remote", "add", name, url, "--token-file", app_token_file(program), "--dir", folder)
+
+
 def addresses(port: int, peers: Iterable[int]) -> list[str]:
     options = ["--listen", f"127.0.0.1:{port}", "--http", f"127.0.0.1:{port + 1}"]
     return options + [word for peer in peers for word in ("--peer", f"127.0.0.1:{peer}")]
@@ -143,12 +157,24 @@ class Node:
         except (OSError, HTTPException):
             return False
 
+    def admit_apps(self, program: Program) -> None:
+        """A new or wiped folder does not know the apps' token."""
+        file = self.folder / "tokens.json"
+        if not file.exists() or f'"{APP_TOKEN_NAME}"' not in file.read_text():
+            options = ["--scope", "send", "--token-file", app_token_file(program), "--dir", self.folder]
+            succeed(program, "token", "add", APP_TOKEN_NAME, *options)
+
+    def open(self, path: str, data: bytes | None = None) -> Any:
+        """Sends a request with the node's own token."""
+        token = (self.folder / "api-token").read_text().strip()
+        headers = {"Content-Type": "application/json", "Authorization": f"Bearer {token}"}
+        return HTTP.open(Request(f"{self.url}/{path}", data, headers), timeout=PROBE_SECONDS)
+
     def get(self, path: str, body: Any = None) -> Any:
         """Returns `None` for any failure."""
         data = None if body is None else json.dumps(body).encode()
         try:
-            request = Request(f"{self.url}/v1/{path}", data, {"Content-Type": "application/json"})
-            with HTTP.open(request, timeout=PROBE_SECONDS) as response:
+            with self.open(f"v1/{path}", data) as response:
                 return json.load(response)
         except (OSError, HTTPException):
             return None
@@ -160,10 +186,13 @@ class Node:
         # A paused node would not end otherwise.
         program.cleanup.callback(process.kill)
         wait(Promise.LIVE, f"{self.name} answers", lambda: process.poll() is not None or self.get("status"))
-        return None if process.poll() is None else json.loads(process.communicate()[0])
+        if process.poll() is not None:
+            return json.loads(process.communicate()[0])
+        self.admit_apps(program)
+        return None
 
     def metric(self, name: str) -> float:
-        with HTTP.open(f"{self.url}/metrics", timeout=PROBE_SECONDS) as response:
+        with self.open("metrics") as response:
             lines = response.read().decode().splitlines()
         return next(float(line.split()[1]) for line in lines if line.startswith(f"tintype_{name} "))
 
@@ -270,6 +299,7 @@ class Network:
     def start(self, node: Node) -> None:
         if node.is_in_testnet:
             self._control("start", node)
+            node.admit_apps(self.program)
         else:
             failure = node.launch(replace(self.program, env=environment(self.program, node.clock)))
             expect(not failure, Promise.LIVE, f"{node.name} does not start: {failure}")
@@ -302,5 +332,6 @@ class Network:
         return {*self.desks, *[self.front] * (node.role is Role.OUTER)}
 
     def _announce(self, node: Node) -> None:
+        node.admit_apps(self.program)
         for desk in self._desks_of(node):
-            succeed(self.program, "remote", "add", node.name, node.url, "--dir", desk)
+            add_remote(self.program, node.name, node.url, desk)

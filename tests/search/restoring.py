@@ -11,7 +11,7 @@ from certified import Block, Outcome, is_of_a_user
 from harness.program import stop
 from layouts import complete_layout, create_sentries
 from members import judge_members
-from nodes import Layout, Network, Node, Role, addresses, command, succeed, wait
+from nodes import APP_TOKEN, Layout, Network, Node, Role, addresses, command, succeed, wait
 from orders import Order
 from promises import Promise, expect
 from rekeying import judge_keys
@@ -224,7 +224,7 @@ def take_over(world: World, net: Network, last: int, newest: int) -> None:
     world.orders.go_back(last)
     chain.restores[last + 1] = net.genesis
     # The votes in the write-ahead logs can certify a block that no node lived to log.
-    client = Client(net.nodes[0].url, trust=Genesis.load(net.genesis_file))
+    client = Client(net.nodes[0].url, trust=Genesis.load(net.genesis_file), token=APP_TOKEN)
     for height in range(chain.height + 1, last + 2):
         block = client.block(height, details=True)
         transactions = tuple(detail.transaction for detail in block.transactions_detail or ())

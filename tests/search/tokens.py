@@ -1,11 +1,11 @@
-"""Steps in which operators add and remove tokens, and apps use them through a proxy."""
+"""Steps in which operators add and remove tokens, and apps use them."""
 
 from http import HTTPStatus
 from urllib.error import HTTPError
 from urllib.request import Request
 
 from harness.program import HTTP
-from nodes import PROBE_SECONDS, Node, succeed
+from nodes import APP_TOKEN_NAME, PROBE_SECONDS, Node, succeed
 from promises import Promise, expect
 from world import World, step
 
@@ -16,7 +16,7 @@ REFUSALS = (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN)
 
 
 def status_of(node: Node, path: str, token: str | None, body: bytes | None) -> int:
-    headers = {"Content-Type": "application/json", "Via": "1.1 proxy"}
+    headers = {"Content-Type": "application/json"}
     headers |= {"Authorization": f"Bearer {token}"} if token else {}
     request = Request(f"{node.url}/{path}", body, headers)
     try:
@@ -75,6 +75,7 @@ def use_tokens(world: World) -> None:
     for node in followers(world):
         world.note(f"apps ask {node.name}, which has the tokens {node.tokens}")
         listed = succeed(world.program, "token", "list", "--dir", node.folder)["tokens"]
+        listed = [one for one in listed if one["name"] != APP_TOKEN_NAME]
         expect({one["name"]: one["scope"] for one in listed} == node.tokens, Promise.TOKEN, f"it lists {listed}")
         for name in (None, *random.sample(sorted(world.tokens), min(2, len(world.tokens)))):
             judge_token(world, node, name)

@@ -11,7 +11,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from nodes import Layout, Node, Role, command, succeed
+from nodes import Layout, Node, Role, add_remote, command
 from promises import Promise, expect
 from world import World, step
 
@@ -152,7 +152,7 @@ def desk_for(world: World, node: Node) -> Path:
     if not folder.exists():
         folder.mkdir()
         shutil.copy(world.net.genesis_file, folder)
-        succeed(world.program, "remote", "add", node.name, node.url, "--dir", folder)
+        add_remote(world.program, node.name, node.url, folder)
     return folder
 
 

@@ -267,3 +267,5 @@ class World:
         """Waits until the chain goes on, and all nodes that reach the validators follow it."""
         self.tick()
         wait(self.chain.at_stake, "all running nodes follow the chain", lambda: self.has_caught_up(self.live()))
+        for node in self.running():
+            node.admit_apps(self.program)

@@ -4,6 +4,7 @@ import json
 import re
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
+from email.message import Message
 from http.client import HTTPException
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from threading import Thread
@@ -30,9 +31,11 @@ def without_paths(node: str, pattern: str) -> AbstractContextManager[str]:
 def proxy(node: str, answer: Callable[[str, bytes | None], tuple[int, bytes] | None]) -> Iterator[str]:
     """Yields the proxy's URL. `answer` gets the path and the body, and leaves the request to the node with `None`."""
 
-    def forward(path: str, sent: bytes | None, content_type: str) -> Any:
+    def forward(path: str, sent: bytes | None, given: Message) -> Any:
+        headers = {"Content-Type": given.get("Content-Type", "application/json")}
+        headers |= {"Authorization": token} if (token := given["Authorization"]) else {}
         try:
-            return HTTP.open(Request(node + path, sent, {"Content-Type": content_type}), timeout=TIMEOUT_SECONDS)
+            return HTTP.open(Request(node + path, sent, headers), timeout=TIMEOUT_SECONDS)
         except HTTPError as error:
             return error
 
@@ -45,7 +48,7 @@ def proxy(node: str, answer: Callable[[str, bytes | None], tuple[int, bytes] | N
             with suppress(OSError, HTTPException):
                 if own := answer(self.path, sent):
                     return self.reply(own[0], str(len(own[1])), [own[1]])
-                with forward(self.path, sent, self.headers.get("Content-Type", "application/json")) as response:
+                with forward(self.path, sent, self.headers) as response:
                     self.reply(response.status, response.headers["Content-Length"], iter(response.read1, b""))
 
         def reply(self, status: int, length: str | None, parts: Iterable[bytes]) -> None:
