@@ -8,6 +8,7 @@ use crate::{
     runtime::{
         NodeError,
         chain_view::{ChainView, ChainViewInit},
+        health,
         monitoring::{
             absence::AbsenceWatch,
             alarms::Alarms,
@@ -225,6 +226,7 @@ impl OpenNode {
             .map_err(NodeError::os("cannot start the backfill thread"))?;
         let stop = Arc::new(AtomicBool::new(false));
         let catch_up = catch_up::while_running(services, self.config.clone(), stopping.clone());
+        let dir = self.dir.clone();
         let (thread, mut replica_result) = self.start_replica(start, Arc::clone(&stop))?;
         let result = tokio::select! {
             _ = stopping.wait_for(|stop| *stop) => Ok(ExitReason::Stopped),
@@ -237,9 +239,11 @@ impl OpenNode {
         stop.store(true, Ordering::Release);
         services.replica.send(ReplicaRequest::Wake);
         end_backfill.send_replace(true);
+        let services = Arc::clone(services);
         let join_threads = move || {
             drop(pruning);
-            (thread.join(), backfill.map(JoinHandle::join))
+            let _ = (thread.join(), backfill.map(JoinHandle::join));
+            health::save_before_exit(&services, dir.path());
         };
         let _ = tasks::spawn_blocking(join_threads).await;
         result
