@@ -141,10 +141,20 @@ class Node:
         file, listed = self.folder / "tintype.toml", [f"/ip4/127.0.0.1/tcp/{peer.port}" for peer in peers]
         file.write_text(re.sub(r"(?ms)^peers = \[.*?\]$", f"peers = {json.dumps(listed)}", file.read_text()))
 
+    def wants_older_blocks(self) -> bool:
+        return bool(self.settings()["sync"].get("backfill", True))
+
+    def set_backfill(self, is_on: bool) -> None:
+        file = self.folder / "tintype.toml"
+        text = file.read_text().replace("backfill = false\n", "")
+        file.write_text(text if is_on else text.replace("[sync]\n", "[sync]\nbackfill = false\n"))
+
     def backfills(self) -> bool:
         """Whether it may have blocks that it has not executed. A node that jumps to a snapshot fills the gap."""
-        has_jumped = "fetching a newer snapshot" in (self.folder / "node.log").read_text(errors="replace")
-        return self.was_repaired or has_jumped or bool(self.settings()["sync"]["backfill"])
+        progress = (self.get("status") or {}).get("backfill")
+        log = (self.folder / "node.log").read_text(errors="replace")
+        has_fetched = "fetching a newer snapshot" in log or "blocks from before this node's history" in log
+        return self.was_repaired or has_fetched or bool(progress and progress["earliest"] != progress["target"])
 
     def has_gap(self) -> bool:
         """Whether it tells its operator that no peer has the blocks before its snapshot."""
@@ -285,6 +295,9 @@ class Network:
         return groups
 
     def add(self, node: Node) -> None:
+        if node.is_in_testnet:
+            first, *others = (one.tokens for one in self.known_in(self.home))
+            node.tokens = {name: scope for name, scope in first.items() if all(name in one for one in others)}
         self.nodes.append(node)
         if not node.is_in_testnet:
             self.start(node)

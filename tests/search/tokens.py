@@ -75,7 +75,7 @@ def use_tokens(world: World) -> None:
     for node in followers(world):
         world.note(f"apps ask {node.name}, which has the tokens {node.tokens}")
         listed = succeed(world.program, "token", "list", "--dir", node.folder)["tokens"]
-        listed = [one for one in listed if one["name"] != APP_TOKEN_NAME]
+        listed = [one for one in listed if one["name"] not in (APP_TOKEN_NAME, "explorer-link")]
         expect({one["name"]: one["scope"] for one in listed} == node.tokens, Promise.TOKEN, f"it lists {listed}")
         for name in (None, *random.sample(sorted(world.tokens), min(2, len(world.tokens)))):
             judge_token(world, node, name)
