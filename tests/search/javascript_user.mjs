@@ -9,7 +9,8 @@ import { Client, Key, TintypeError } from '../../node/clients/javascript/src/ind
 // The first argument is a genesis file, `unverified`, or empty.
 const [root, ...nodes] = process.argv.slice(2);
 const unverified = root === 'unverified';
-const client = new Client(nodes, root && !unverified ? { trust: await readFile(root, 'utf8') } : { unverified });
+const token = Object.fromEntries(nodes.map((url) => [url, process.env.TINTYPE_TOKEN]));
+const client = new Client(nodes, root && !unverified ? { token, trust: await readFile(root, 'utf8') } : { token, unverified });
 const senders = new Map();
 
 // JSON.parse rounds long integers, and JSON.stringify refuses bigints. Both go through marked texts.

@@ -1,6 +1,7 @@
 """An app on the Python client. It answers the requests of `users.py`, one on each line."""
 
 import json
+import os
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -13,7 +14,8 @@ import tintype
 # The first argument is a genesis file, `unverified`, or empty.
 root, *nodes = sys.argv[1:]
 trust = None if root in ("", "unverified") else tintype.Genesis.load(root)
-client = tintype.Client(*nodes, trust=trust, unverified=root == "unverified")
+tokens = dict.fromkeys(nodes, os.environ["TINTYPE_TOKEN"])
+client = tintype.Client(*nodes, trust=trust, unverified=root == "unverified", token=tokens)
 
 
 @cache

@@ -20,7 +20,7 @@ from typing import Any, Protocol, cast
 
 from harness.program import TIMEOUT_SECONDS, Program, binary
 from model import own_operations, words_of
-from nodes import Network, Node, command
+from nodes import APP_TOKEN, Network, Node, command
 from promises import Promise, expect
 
 from tintype import CreateSpace, Delete, Operation, Put, SetWriters, Transaction, Transfer, call_of, format_public_key
@@ -115,7 +115,8 @@ class Library:
         words = [*lines[name], net.genesis_file, *(node.url for node in nodes)]
         line, pipe = program.enter([str(word) for word in words]), subprocess.PIPE
         with (program.folder / f"{name}.log").open("a") as log:
-            self.process = subprocess.Popen(line, env=program.env, stdin=pipe, stdout=pipe, stderr=log, text=True)
+            env = program.env | {"TINTYPE_TOKEN": APP_TOKEN}
+            self.process = subprocess.Popen(line, env=env, stdin=pipe, stdout=pipe, stderr=log, text=True)
         program.cleanup.callback(self.close)
 
     def ask(self, do: str, **request: Any) -> Any:

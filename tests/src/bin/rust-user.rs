@@ -65,7 +65,9 @@ fn main() {
             let text = std::fs::read(file).expect("a readable genesis");
             Genesis::from_json(&text).expect("a valid genesis")
         });
-    let nodes: Vec<Client> = arguments.map(|url| Client::new(&url, &url)).collect();
+    let token = std::env::var("TINTYPE_TOKEN").ok();
+    let connect = |url: String| Client::new(&url, &url).with_token(token.clone());
+    let nodes: Vec<Client> = arguments.map(connect).collect();
     let mut sender = None;
     for line in std::io::stdin().lines() {
         let request: Request = serde_json::from_str(&line.expect("text")).expect("a request");
