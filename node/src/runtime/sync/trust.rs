@@ -32,7 +32,7 @@ const EXPIRED: &str = "no snapshot can be verified: the last block of this node 
 /// Reports that no snapshot is fetched because of [`has_expired`]: in the log, and in the status if no peer has the next block.
 pub fn report_expired(context: &TrustContext<'_>, height: Height) {
     tracing::warn!(%height, "{EXPIRED}");
-    context.diagnostics.set_no_snapshot(Some(EXPIRED));
+    context.diagnostics.set_needs_trust(EXPIRED);
 }
 
 /// The validators that a node without a state trusts, see [`find`].
@@ -86,7 +86,7 @@ pub async fn find(
                         "no peer has sent the trusted block {checkpoint} yet: {why}. Check the \
                          block in --trust or `sync.trust`"
                     );
-                    context.diagnostics.set_no_snapshot(Some(&why));
+                    context.diagnostics.set_needs_trust(&why);
                 }
                 TrustOutput::CheckpointReceived { checkpoint, peer } => {
                     tracing::info!(%checkpoint, %peer, "received the trusted block");

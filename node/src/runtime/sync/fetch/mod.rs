@@ -61,7 +61,15 @@ pub async fn fetch(
 ) -> Result<Option<FetchedSnapshot>, NodeError> {
     let shared = Arc::clone(services);
     let checkpoint = request.trust.checkpoint.clone();
-    let run = move || SnapshotFetcher::new(shared.fetch_context(), request, stopping)?.run();
+    let run = move || match start_threads(&shared) {
+        Ok(threads) => {
+            SnapshotFetcher::new(shared.fetch_context(), request, threads, stopping)?.run()
+        }
+        Err(error) => {
+            tracing::warn!(%error, "cannot fetch a snapshot now");
+            Ok(None)
+        }
+    };
     let fetched = tasks::spawn_blocking(run).await;
     services.sync_status.set_progress(None);
     let fetched =
@@ -105,19 +113,22 @@ fn is_cancelled(stopping: &watch::Receiver<bool>) -> bool {
     *stopping.borrow() || stopping.has_changed().is_err()
 }
 
-fn start_verifiers() -> Result<Arc<rayon::ThreadPool>, NodeError> {
+/// Starts the threads that verify chunks, and those that write them.
+fn start_threads(services: &Services) -> Result<(Arc<rayon::ThreadPool>, ChunkWriter), NodeError> {
     let pool = rayon::ThreadPoolBuilder::new()
         .num_threads(crate::runtime::threads::pool_threads())
         .thread_name(|_| "sync".into())
         .start_handler(|_| background::lower_priority(NICENESS));
     let pool = pool.build().map(Arc::new).map_err(std::io::Error::other);
-    pool.map_err(NodeError::os("cannot start the threads that verify chunks"))
+    let pool = pool.map_err(NodeError::os("cannot start the threads that verify chunks"))?;
+    Ok((pool, services.snapshots.start_chunk_writer()?))
 }
 
 impl<'a> SnapshotFetcher<'a> {
     fn new(
         context: FetchContext<'a>,
         request: FetchRequest,
+        (verifiers, writer): (Arc<rayon::ThreadPool>, ChunkWriter),
         stopping: watch::Receiver<bool>,
     ) -> Result<Self, NodeError> {
         let snapshots = context.snapshots;
@@ -157,14 +168,14 @@ impl<'a> SnapshotFetcher<'a> {
             begun: Instant::now(),
             inputs,
             input_sender,
-            writer: snapshots.start_chunk_writer()?,
+            writer,
             stopping,
             tokio: tokio::runtime::Handle::current(),
             offers: OfferFeed::default(),
             target: ManifestId::default(),
             keeps_target,
             pin: Some(pin),
-            verifiers: start_verifiers()?,
+            verifiers,
             fetching: Instant::now(),
             context,
         })
