@@ -157,7 +157,7 @@ class Gap(Line):
             shutil.rmtree(self.program.folder / "relay" / name)
         self.program.configure("relay", 'mode = "blocks"', 'mode = "snapshot"')
         self.net.snapshot_from("a", self.net.height("a") + 15)
-        self.net.start("relay")
+        self.start("relay", "--no-backfill")
         self.await_ready("relay")
         self.start("end", options)
         self.await_ready("end")
@@ -173,7 +173,7 @@ class Gap(Line):
         self.jump()
         notice = self.await_text("end", "notices", "no peer has blocks")
         self.program("status --wait 60 --dir end")
-        self.assertIn("Restart a peer with --backfill", notice)
+        self.assertIn("backfill turned off with --backfill", notice)
 
         # Only `end` itself keeps the first blocks, and it remembers the gap across a restart.
         self.net.stop("a", "relay", "end")
@@ -195,8 +195,19 @@ class Gap(Line):
         shutil.rmtree(self.program.folder / "end" / notice.rpartition("delete ")[2])
         eventually("the notice is gone", lambda: not self.program.status("end")["notices"])
 
-    def test_a_resync_does_not_bring_the_old_blocks_back(self):
-        self.jump("--resync")
+    def test_a_resync_takes_the_blocks_that_no_peer_has_from_its_old_log(self):
+        self.net.start("a")
+        payment = self.net.sign("alice", PAY)
+        self.net.snapshot_from("a", self.net.commit("a", payment) + 15)
+        self.net.stop("a")
+        self.start("a", "--resync")
+        self.program("status --backfilled --wait 100 --dir a")
+        self.assertEqual(self.net.get("a", f"transactions/{payment.id}")["status"], "committed")
+        self.assertEqual(self.program("verify ledger --dir a")["from"], 1)
+        self.assertTrue([*self.program.folder.glob("a/ledger.set-aside-*/*.log")])
+
+    def test_a_resync_without_backfill_does_not_bring_the_old_blocks_back(self):
+        self.jump("--resync --no-backfill")
         # If the node stopped one block after its snapshot, its write-ahead log decides that block
         # again before the jump. The node then fills the gap after that block, but nothing earlier.
         status = self.program.status("end")

@@ -1,6 +1,7 @@
 //! Fetches the blocks from before a node's history in the background. A node needs this if it
 //! started from a snapshot, has jumped to one, or has lost its ledger. Blocks that its
-//! [earlier logs](crate::earlier_logs) contain come from there.
+//! [earlier logs](crate::earlier_logs) contain come from there, and so do those of a log that a
+//! resync has set aside. Such a log is only read, because it may also have another branch's blocks.
 //!
 //! [`BackfillPlan`] chooses the blocks to fetch, and verifies each block by the hash in the one above it. This module sends the requests, and writes
 //! and indexes the blocks. A whole segment is added before the log's first block at once ([`ledger::store::prepend`]), and then to the
@@ -17,6 +18,7 @@
 use super::parts::BackfillContext;
 use crate::{
     config::{NodeDir, Retention},
+    earlier_logs,
     runtime::{
         lock,
         monitoring::{disk::VolumeUsage, jobs::Job},
@@ -33,7 +35,7 @@ use crate::{
 };
 use ledger::{
     block::CommittedBlock,
-    store::{Prepender, StoreError},
+    store::{LogReader, Prepender, StoreError, volume},
     units::Height,
 };
 use node_network::{FetchVerdict, Wanted};
@@ -42,6 +44,7 @@ use node_sync::backfill::{
 };
 use p2p::{Fault, Peer, Response};
 use std::{
+    path::PathBuf,
     sync::{Arc, Mutex},
     thread::JoinHandle,
     time::{Duration, Instant},
@@ -100,6 +103,7 @@ impl Backfill<'_> {
         };
         plan.limit_segments(segment_limits(self.store.limits));
         let pruning = Arc::clone(&self.store.pruning);
+        let mut set_aside = self.open_set_aside();
         loop {
             if is_behind() {
                 if self.stops_within(POLL_INTERVAL) {
@@ -108,7 +112,9 @@ impl Backfill<'_> {
                 continue;
             }
             let begun = Instant::now();
-            self.take_own_blocks(&mut plan);
+            // An open file would keep the space of a log that the operator has deleted.
+            set_aside.retain(|(folder, _)| folder.exists());
+            self.take_own_blocks(&mut plan, &set_aside);
             // Without a limit nothing is pruned, and a long merge need not delay this thread.
             let paused = (!self.store.limits.keeps_all()).then(|| lock(&pruning));
             if let Some(pruning) = &paused
@@ -171,12 +177,29 @@ impl Backfill<'_> {
         Hole::accept(&self.store.dir, self.context.chain.latest())
     }
 
-    /// Stops at a block that the earlier logs lack, or that is wrong there. Peers are asked for it.
-    fn take_own_blocks(&self, plan: &mut BackfillPlan) {
-        while let Some(height) = plan.wanted()
-            && let Some(block) = self.context.chain.earlier_logs.read(height)
-            && plan.record_answer(1, &[block]).is_ok()
-        {}
+    /// The readable logs that were set aside, other than the earlier logs.
+    fn open_set_aside(&self) -> Vec<(PathBuf, LogReader)> {
+        let open = |folder: PathBuf| {
+            let (reader, ..) = LogReader::open_to_damage(&folder).ok()?;
+            Some((folder, reader))
+        };
+        let mut folders = volume::aside_paths(&self.store.dir.ledger(), "set-aside");
+        folders.retain(|folder| !earlier_logs::is_marked(folder));
+        folders.into_iter().filter_map(open).collect()
+    }
+
+    /// Stops at a block that the node's other logs lack, or that is wrong there. Peers are asked for it.
+    fn take_own_blocks(&self, plan: &mut BackfillPlan, set_aside: &[(PathBuf, LogReader)]) {
+        while let Some(height) = plan.wanted() {
+            let earlier = self.context.chain.earlier_logs.read(height);
+            let aside = set_aside
+                .iter()
+                .filter_map(|(_, log)| Some(log.read(height).ok()??.payload));
+            let mut copies = earlier.into_iter().chain(aside);
+            if !copies.any(|block| plan.record_answer(1, &[block]).is_ok()) {
+                return;
+            }
+        }
     }
 
     /// Creates a plan that begins below the log's lowest block, once that block exists and is indexed. `None` if the node stops before.

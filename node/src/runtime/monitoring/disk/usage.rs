@@ -78,7 +78,8 @@ impl DiskUsage {
         (bytes > 0).then(|| {
             format!(
                 "the node does not use the {} in `*.set-aside-*`, `*.damaged-*` and \
-                 `snapshots/damaged`, but it needs any such folder that contains a file `{}`",
+                 `snapshots/damaged`, but it needs any such folder that contains a file `{}`, \
+                 and takes older blocks from `ledger.set-aside-*` until its backfill is complete",
                 format_bytes(bytes),
                 earlier_logs::MARK
             )
