@@ -35,10 +35,21 @@ def assert_volumes_are_kept(program: Program, node: str) -> None:
     assert not [*(program.folder / node).glob("*.set-aside-*"), *(program.folder / node).glob("*.damaged-*")]
 
 
+def fill(filler: Path) -> Path:
+    with filler.open("wb") as file:
+        os.posix_fallocate(file.fileno(), 0, (VOLUME_MIB << 20) * 4 // 5)
+    return filler
+
+
 def join_resync_and_load(program: Program) -> None:
     mount_volumes(program, JOINER)
     program("snapshot take")
+    filler = fill(program.folder / JOINER / "history" / ".filler")
     assert program("testnet add joiner --sync snapshot --keep-bytes 1GiB")["origin"]["from"] == "snapshot"
+    eventually("the backfill pauses", lambda: "its disk is low" in str(program.status(JOINER)["notices"]))
+    assert program("status --backfilled joiner", 4)["error"]["code"] == "not_backfilled"
+    filler.unlink()
+    assert program("status --backfilled --wait 100 joiner")["nodes"][0]["earliest_block"] == 1
     assert f"keep_bytes = {1 << 30}" in (program.folder / JOINER / "tintype.toml").read_text()
     program("testnet save before")
     program("tx transfer alice bob 5")
@@ -56,9 +67,7 @@ def fill_a_volume(program: Program) -> None:
         return [problem for problem in program.status(JOINER)["problems"] if "disk space" in problem]
 
     assert not warnings()
-    filler = program.folder / JOINER / "wal" / "filler"
-    with filler.open("wb") as file:
-        os.posix_fallocate(file.fileno(), 0, (VOLUME_MIB << 20) * 4 // 5)
+    filler = fill(program.folder / JOINER / "wal" / "filler")
     (warning,) = eventually("the node warns", warnings)
     assert f"joiner/wal has less than 16 MiB free of {VOLUME_MIB} MiB" in warning, warning
     eventually("it is logged", lambda: warning in (program.folder / JOINER / "node.log").read_text())

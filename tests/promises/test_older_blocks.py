@@ -27,13 +27,16 @@ class FromPeers(Scene):
     def backfilled(self, node):
         """Waits for the end of the backfill, and returns the first block."""
         self.addCleanup(self.net.stop, node)
-        self.assertIsNotNone(self.program.status(node)["backfill"])
+        [status] = self.program(f"status --backfilled --wait 100 --dir {node}")["nodes"]
+        self.assert_has(status["backfill"], earliest=status["earliest_block"], target=status["earliest_block"])
+        return status["earliest_block"]
 
-        def first():
-            progress = self.program.status(node)["backfill"]
-            return progress["earliest"] == progress["target"] and progress["earliest"]
-
-        return eventually(f"{node} has backfilled", first)
+    def join_from_snapshot(self, node, options=""):
+        self.net.take_snapshot("keeper")
+        self.program(f"init --dir {node} {addresses(self.program, [node])[node]}")
+        self.program.configure(node, 'mode = "auto"', 'mode = "snapshot"')
+        self.assertEqual(self.join(f"--dir {node} {options}")["origin"]["from"], "snapshot")
+        self.net.start(node)
 
     def repair(self, node, limit):
         folder = self.program.folder / node
@@ -53,13 +56,25 @@ class FromPeers(Scene):
     def test_a_damaged_block_beyond_the_limit_is_no_problem(self):
         self.assertGreater(self.repair("tight", "keep_blocks = 10"), self.height)
 
+    def test_a_node_that_joins_gets_all_blocks(self):
+        self.join_from_snapshot("heir")
+        self.assertEqual(self.backfilled("heir"), 1)
+        self.assertEqual(self.net.block_of("heir", self.first), self.height)
+        self.assertNotIn("backfill", (self.program.folder / "heir/tintype.toml").read_text())
+        self.assert_has(self.program.status("heir"), problems=[], notices=[])
+
+    def test_a_stored_refusal_is_respected_until_it_is_removed(self):
+        self.join_from_snapshot("lean", "--no-backfill")
+        error = self.program("status --backfilled --wait 100 --dir lean", 4)["error"]
+        self.assertEqual(error["code"], "not_backfilled")
+        self.assertIn("remove `backfill = false`", error["help"])
+        self.net.stop("lean")
+        self.program.configure("lean", "backfill = false", "")
+        self.net.start("lean")
+        self.assertEqual(self.backfilled("lean"), 1)
+
     def test_a_backfill_goes_up_to_the_limit(self):
-        self.net.take_snapshot("keeper")
-        options = addresses(self.program, ["late"])["late"]
-        self.program(f"init --dir late {options}")
-        self.program.configure("late", 'mode = "auto"', 'mode = "snapshot"')
-        self.join("--dir late --backfill --keep-blocks 50")
-        self.net.start("late")
+        self.join_from_snapshot("late", "--keep-blocks 50")
         first = self.backfilled("late")
         self.assertGreater(first, 1)
         self.assertGreaterEqual(self.net.height("late") - first + 1, 50)
@@ -86,3 +101,21 @@ class FromPeers(Scene):
             # The valid ones are too old, so nothing is dialled.
             expected = (2, "invalid_invitation") if vector["result"] == "invalid" else (3, "outdated_invitation")
             self.assert_fails(f"join {vector['line']} --dir unused", *expected)
+
+
+class AllPruned(Scene):
+    def test_blocks_that_no_peer_has_are_no_problem(self):
+        program = self.program
+        program.start_testnet("--validators 1 --snapshot-interval 5 --keep-blocks 8")
+
+        def has_pruned():
+            program("tx transfer alice bob 1")
+            return program.status("testnet/node0")["earliest_block"] > 1
+
+        eventually("the first blocks are pruned", has_pruned)
+        program("testnet add roomy --keep-blocks 100000")
+        eventually("it has asked", lambda: program.status("testnet/roomy")["backfill"]["no_source"])
+        program("status --wait 60")
+        self.assert_has(program.status("testnet/roomy"), problems=[], notices=[])
+        error = program("status --backfilled roomy", 4)["error"]
+        self.assertIn("has no peer with older ones", error["message"])

@@ -36,7 +36,7 @@ class Newcomers(Scene):
         cls.early = program("snapshot take")["height"]
         program("tx space create notes")
         program("snapshot take")
-        program("testnet add newcomer --sync snapshot")
+        program("testnet add newcomer --sync snapshot --no-backfill")
         program("testnet add a-part --space notes")
         assert program.status("testnet/newcomer")["earliest_block"] > cls.early + 1
 

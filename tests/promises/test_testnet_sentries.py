@@ -31,7 +31,7 @@ class TestnetWithSentries(unittest.TestCase):
         self.assertEqual({name: peers(name) for name in expected}, expected)
         for name in (*validators, *sentries):
             self.assertIs(self.config(name, folder)["p2p"]["discovery"], False)
-            self.assertEqual(self.config(name, folder)["sync"]["backfill"], name in sentries)
+            self.assertNotIn("backfill", self.config(name, folder)["sync"])
 
     def test_a_private_testnet_keeps_its_layout_and_passes_it_to_a_fork_and_a_restore(self):
         program, validators = self.program, ["node0", "node1"]

@@ -44,7 +44,7 @@ def create_sentries(world: World, validators: list[Node], sentries: list[tuple[i
         folder, key = validator.folder.with_name(validator.name + SENTRY_SUFFIX), world.new_folder("key")
         key.touch(0o600)
         key.write_bytes(secret)
-        options = ["--no-discovery", "--backfill", *addresses(port, [validator.port, *(one for one, _ in sentries)])]
+        options = ["--no-discovery", *addresses(port, [validator.port, *(one for one, _ in sentries)])]
         genesis = validator.folder / "genesis.json"
         succeed(world.program, "init", "--genesis", genesis, "--key", key, *options, "--dir", folder)
         nodes.append(Node(folder, False, Role.RELAY))

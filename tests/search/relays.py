@@ -88,25 +88,33 @@ def set_up_anew(world: World) -> None:
     world.settle()
     statuses = {node: node.get("status") for node in behind}
     wipe(operator, relay)
+    if relay.is_in_testnet and world.random.random() < 0.5:
+        relay.set_backfill(False)
     leave_behind(world)
     recover(operator, world.chain.height)
     kept = [(node, max(world.first_block, one["earliest_block"]), one["height"]) for node, one in statuses.items()]
     for node, first, last in kept:
         judge_history(world, node, first, last)
-    if any(node.has_gap() for node in behind) and world.random.random() < 0.5:
+    if relay.wants_older_blocks():
+        judge_backfill(world, relay)
+    elif any(node.has_gap() for node in behind) and world.random.random() < 0.5:
         start_backfill(world, relay)
         for node, first, last in kept:
             judge_history(world, node, first, last)
 
 
 def start_backfill(world: World, relay: Node) -> None:
-    """Follows the notice about a gap, and waits until the relay has the blocks that its peers keep."""
+    """Follows the notice about a gap."""
     world.note(f"{relay.name} restarts with backfill")
     world.net.end(relay, "stop")
-    file = relay.folder / "tintype.toml"
-    file.write_text(file.read_text().replace("backfill = false", "backfill = true"))
+    relay.set_backfill(True)
     world.net.start(relay)
     world.settle()
+    judge_backfill(world, relay)
+
+
+def judge_backfill(world: World, relay: Node) -> None:
+    """Waits until the relay has the blocks that its peers keep."""
     keepers = [node for node in world.net.neighbours(relay) if not prunes(node) and not prunes(relay)]
     first = max(world.first_block, min(map(world.first_block_of, keepers), default=LAST_VALID))
     wait(Promise.HISTORY, f"{relay.name} has block {first}", lambda: world.first_block_of(relay) <= first)

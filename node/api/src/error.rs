@@ -149,7 +149,7 @@ impl From<ReadError> for ApiError {
                 (StatusCode::NOT_FOUND, "not_found", help)
             }
             ReadError::Pruned { .. } => {
-                let help = "ask for a later height, or use a node that keeps more; with `sync.backfill` in tintype.toml a node fetches its missing blocks, as far as its limits allow";
+                let help = "ask for a later height, or use a node that keeps more; unless `sync.backfill` is false, a node fetches the blocks that its limits allow from its peers";
                 (StatusCode::GONE, "pruned", help)
             }
             ReadError::StateGone { .. } => {

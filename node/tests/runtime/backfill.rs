@@ -18,7 +18,7 @@ use node::{
     config::{Config, NodeDir, SyncMode},
     runtime,
 };
-use serde_json::{Value, json};
+use serde_json::json;
 use std::fs;
 
 /// Creates a folder beside `dir` for a node that is not a validator and starts from a snapshot.
@@ -93,7 +93,7 @@ fn a_node_that_started_from_a_snapshot_fetches_the_earlier_blocks() {
     });
     assert_eq!(status["backfill"]["target"], 1, "{status}");
     assert_eq!(status["earliest_block"], 1, "{status}");
-    assert_eq!(net.status(0).unwrap()["backfill"], Value::Null);
+    assert_eq!(net.status(0).unwrap()["backfill"], status["backfill"]);
     for path in ["/v1/blocks/1".to_owned(), format!("/v1/transactions/{id}")] {
         let (here, mut there) = (net.document(1, &path), net.document(0, &path));
         // Only a node that has executed a block knows these.

@@ -7,9 +7,17 @@ use crate::{
     program::{array, assert_has, number, split_args, text, with_json},
     wait::eventually,
 };
+use harness::in_process::change_config;
+use node::config::NodeDir;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use std::{fs, path::PathBuf, process::Stdio};
+
+/// From its next start on, the node does not fetch the blocks that it has lost.
+fn turn_backfill_off(net: &Testnet, node: &str) {
+    let dir = NodeDir::new(net.dir().join(node));
+    change_config(&dir, |config| config.sync.backfill = false);
+}
 
 /// Starts four validators with 5000 records. They take a snapshot every ten blocks.
 fn up() -> Testnet {
@@ -122,6 +130,7 @@ fn a_wiped_node_starts_from_the_file(net: &Testnet, valid: &str, damaged: &str, 
     assert_eq!(import(valid, 1)["error"]["code"], "node_running");
     net.ok("testnet stop node3");
     net.wipe("node3");
+    turn_backfill_off(net, "node3");
     assert_eq!(import(damaged, 4)["error"]["code"], "verification_failed");
     let imported = import(valid, 0);
     assert_eq!(imported["root"], *root);
@@ -222,6 +231,7 @@ fn a_resynced_node_has_a_correct_state_and_votes() {
     let first = transfer_until_snapshot(&net, "node0", 10);
     transfer_until_snapshot(&net, "node0", first + 10);
     let before = net.node("node0")["height"].clone();
+    turn_backfill_off(&net, "node0");
     let synced = net.ok("testnet resync node0");
     assert_eq!(synced["state"], "running", "{synced}");
     assert!(synced["height"].as_u64() >= before.as_u64(), "{synced}");

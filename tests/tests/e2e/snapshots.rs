@@ -100,7 +100,7 @@ fn a_new_node_joins_from_a_snapshot_under_load_and_becomes_a_validator() {
     net.wait_for("the first snapshot exists", "snapshot list", |list| {
         !array(list, "snapshots").is_empty()
     });
-    let added = net.ok("testnet add --sync snapshot --validator");
+    let added = net.ok("testnet add --sync snapshot --validator --no-backfill");
     assert_eq!(text(&added, "name"), "node4", "{added}");
     assert_eq!(added["validator"], true, "{added}");
     earliest_after_snapshot(&net, "node4");
@@ -119,14 +119,9 @@ fn a_wiped_validator_syncs_from_a_snapshot_and_votes_again() {
     net.wipe("node3");
     net.start("node3");
     net.wait_for_vote_of("node3");
-    let earliest = earliest_after_snapshot(&net, "node3");
-    let query = format!("query tx {} --node node3", early[0].id);
-    let unknown = net.fails(&query, 3, "not_found");
-    let message = text(&unknown["error"], "message");
-    assert!(
-        message.contains(&format!("begin at height {earliest}")),
-        "{message}"
-    );
+    assert_eq!(status_of(&net, "node3")["origin"]["from"], "snapshot");
+    net.ok("status --backfilled --wait 60 node3");
+    net.ok(&format!("query tx {} --node node3", early[0].id));
     net.assert_goes_on(4);
     // A quorum is three of four validators. Without node0, the next block needs the vote of node3.
     net.assert_goes_on_without("node0", 4);
@@ -183,12 +178,19 @@ fn backfill_fetches_the_blocks_from_before_the_snapshot() {
     let net = up();
     let early = transfer_until(&net, 25);
     wait_for_snapshot(&net, "node0", 20);
-    // Without `--backfill`, a node lacks the blocks from before its snapshot, and its error says so.
-    net.ok("testnet add --sync snapshot");
+    // With `--no-backfill`, a node lacks the blocks from before its snapshot, and its errors say so.
+    net.ok("testnet add --sync snapshot --no-backfill");
     let earliest = earliest_after_snapshot(&net, "node4");
     let pruned = net.fails("query block 1 --node node4", 3, "pruned");
     let message = text(&pruned["error"], "message");
     assert!(message.contains(&earliest.to_string()), "{message}");
+    let query = format!("query tx {} --node node4", early[0].id);
+    let unknown = net.fails(&query, 3, "not_found");
+    let message = text(&unknown["error"], "message");
+    assert!(
+        message.contains(&format!("begin at height {earliest}")),
+        "{message}"
+    );
 
     // With `--sync blocks`, a node executes every block although its peers offer snapshots.
     net.ok("testnet add whole --sync blocks");
@@ -197,7 +199,7 @@ fn backfill_fetches_the_blocks_from_before_the_snapshot() {
     assert_eq!(status["origin"]["from"], "genesis", "{status}");
     net.wait_for_log_line("whole", "configured to execute every block");
 
-    net.ok("testnet add --sync snapshot --backfill");
+    net.ok("testnet add --sync snapshot");
     eventually("node5 has every block", || {
         let status = status_of(&net, "node5");
         let done = status["backfill"]["earliest"] == 1;
@@ -277,7 +279,7 @@ fn the_snapshot_interval_can_change_on_a_running_chain() {
         assert_eq!(taken["root"], root["root"], "{node}: {taken}");
     }
     // A new node can still join from a snapshot.
-    net.ok("testnet add --sync snapshot");
+    net.ok("testnet add --sync snapshot --no-backfill");
     earliest_after_snapshot(&net, "node4");
 }
 
@@ -290,7 +292,7 @@ fn a_new_node_joins_only_a_chain_that_has_its_trusted_block() {
     let block = early.iter().find(|a| a.height >= 15).unwrap();
     let (height, hash) = (block.height, &block.block_hash);
     let added = net.ok(&format!(
-        "testnet add --sync snapshot --trust {height}:{hash}"
+        "testnet add --sync snapshot --no-backfill --trust {height}:{hash}"
     ));
     assert_eq!(text(&added, "name"), "node4", "{added}");
     let status = status_of(&net, "node4");

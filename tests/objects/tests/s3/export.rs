@@ -258,7 +258,7 @@ fn damage_is_found_and_repaired(world: &World, height: u64, chunks: &BTreeSet<St
 /// Uses the older snapshot. The node's peer offers the newer one, so the node can only have the older one from the bucket.
 fn a_node_can_start_from_a_bucket(world: &World, height: u64) {
     let World { program, .. } = world;
-    program.ok("testnet add node1 --sync blocks");
+    program.ok("testnet add node1 --sync blocks --no-backfill");
     program.ok("testnet stop node1");
     for name in ["ledger", "snapshots"] {
         fs::remove_dir_all(program.path("node1").join(name)).unwrap();
