@@ -37,7 +37,7 @@ class LostLogs(Scene):
         net.picture("a", cls.snapshot)
         backup = Backup(cls.program, "backups --dir a")
         backup.reach("blocks", net.height("a"))
-        eventually("the backup is whole", lambda: cls.program("backup verify backups")["blocks_from"] == 1)
+        eventually("the backup is whole", lambda: cls.program("backup verify backups --dir a")["blocks_from"] == 1)
         backup.kill()
         cls.program.reach("a", net.commit("a", net.sign("alice", PAY)) + 1)
         # The index is written in batches, and catches up at a start.
@@ -82,7 +82,7 @@ class LostLogs(Scene):
 
     def test_a_backup_without_its_blocks_is_incomplete(self):
         empty(self.copy("backups", "emptied"), ["blocks"])
-        for line in ("restore emptied --dry-run", "backup verify emptied"):
+        for line in ("restore emptied --dry-run", "backup verify emptied --dir a"):
             self.assert_refuses_loss(line)
 
     def test_the_folder_of_the_key_shows_what_a_backup_lacks(self):

@@ -25,9 +25,9 @@ class MixedSources(Scene):
         file.write_bytes(file.read_bytes()[:900])
 
     def test_verify_reads_every_archive_of_a_folder(self):
-        self.assert_has(self.program("backup verify exports"), ok=True)
+        self.assert_has(self.program("backup verify exports --dir a"), ok=True)
         self.cut_export(self.heights[0])
-        self.program("backup verify damaged", 4)
+        self.program("backup verify damaged --dir a", 4)
 
     def test_a_damaged_archive_hides_no_other_source(self):
         self.cut_export(self.heights[1])
@@ -46,7 +46,7 @@ class MixedSources(Scene):
         backup = Backup(self.program, "backups --keep 1 --dir first")
         backup.reach("blocks", first + 1)
         backup.kill()
-        self.assert_has(self.program("backup verify backups"), complete=True)
+        self.assert_has(self.program("backup verify backups --dir first"), complete=True)
         self.assert_fails("restore backups c --dry-run", 4, "other_chain")
         self.assertIn(self.program.run("restore backups --past a --dry-run")[0], (3, 4))
         self.assert_has(self.restore("backups --past c", "second"), complete=True)

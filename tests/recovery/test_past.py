@@ -113,9 +113,9 @@ class Chains(Scene):
             node = successor
         for id in self.ids:
             self.assert_has(self.query(f"tx {id}", node), status="committed")
-        self.assert_has(self.program(f"backup verify {place}"), blocks_from=1, complete=True)
+        self.assert_has(self.program(f"backup verify {place} --dir second"), blocks_from=1, complete=True)
         min((self.program.folder / place / "older").iterdir()).unlink()
-        self.program(f"backup verify {place}", 4)
+        self.program(f"backup verify {place} --dir second", 4)
 
     def test_a_hole_is_incomplete_until_a_source_fills_it(self):
         self.assert_refuses_loss("restore early archive --dry-run --dir unused")
@@ -123,8 +123,9 @@ class Chains(Scene):
         self.assertRegex(" ".join(report["gaps"]), rf"\d+ to {self.snapshot},")
         self.addCleanup(self.net.kill, "holed")
         place = self.back_up("holed")
-        self.assert_refuses_loss(f"backup verify {place}")
-        self.assert_has(self.program(f"backup verify {place} --allow-incomplete"), blocks_from=1, complete=False)
+        line = f"backup verify {place} --dir holed"
+        self.assert_refuses_loss(line)
+        self.assert_has(self.program(f"{line} --allow-incomplete"), blocks_from=1, complete=False)
         self.assert_fails(f"restore {place} --dry-run", 4, "incomplete")
         report = self.rehearse(f"{place} --past a --require-complete")
         self.assert_has(report, past_blocks=report["known_until"])

@@ -143,11 +143,11 @@ class WithAnArchiveNode(Scene):
             backup = Backup(self.program, f"filled --node {self.program.url('short')} --genesis {net.genesis}")
             backup.reach("blocks", net.height("short"))
             backup.kill()
-        self.assert_fails("backup verify filled", 4, "incomplete")
+        self.assert_fails("backup verify filled --dir long", 4, "incomplete")
         backup = Backup(self.program, "filled --dir long")
         backup.reach("blocks", net.height("long") + 1)
         backup.kill()
-        self.assertEqual(self.program("backup verify filled")["blocks_from"], 1)
+        self.assertEqual(self.program("backup verify filled --dir long")["blocks_from"], 1)
 
     def test_no_gap_is_recorded_while_it_restarts_and_it_keeps_headers_when_it_jumps(self):
         net = Network(self.program, {"old": 1, "new": 0, "archive": 0}, snapshot_interval=10)
