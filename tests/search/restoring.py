@@ -2,6 +2,7 @@
 
 import hashlib
 import json
+import shutil
 import subprocess
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -100,7 +101,9 @@ def back_up(world: World) -> None:
     if backup := world.kept.get("backup"):
         world.note("kill, verify and start the backup")
         backup.kill()
-        code, answer = command(world.program, "backup", "verify", backup.place, "--genesis", world.net.genesis_file)
+        # It may have been killed before it had the older blocks.
+        options = ("--genesis", world.net.genesis_file, "--allow-incomplete")
+        code, answer = command(world.program, "backup", "verify", backup.place, *options)
         is_whole = code == 0 and answer["to"] >= backup.source().last
         expect(is_whole or backup.lines("gap"), Promise.PAST, f"`backup verify` says {answer}")
         backup.start()
@@ -280,10 +283,28 @@ def a_height(world: World, source: Source) -> int | None:
     return random.choice(before or heights) if random.random() < (0.7 if before else 0.3) else None
 
 
+def check_running(world: World) -> None:
+    for node in world.running()[:1]:
+        _, answer = command(world.program, "restore", node.folder, "--dir", world.new_folder("unused"))
+        is_refused = answer.get("error", {}).get("code") == "node_running"
+        expect(is_refused, Promise.REPLACED, f"a restore beside the running {node.name} says {answer}")
+
+
+def check_lost_logs(world: World, source: Source) -> None:
+    """A folder without its logs never passes for complete."""
+    for node in source.nodes[:1]:
+        copy = world.new_folder("emptied")
+        shutil.copytree(node.folder, copy, ignore=shutil.ignore_patterns("ledger*", "wal*", "scratch"))
+        code, answer = command(world.program, "restore", copy, "--dry-run", "--dir", world.new_folder("unused"))
+        expect(code != 0, Promise.ONCE, f"a restore without the logs of {node.name} says {answer}")
+
+
 def restore(world: World, to_hosts: bool) -> None:
     random, chain, old = world.random, world.chain, world.net
+    check_running(world)
     destroy(world)
     source = choose_source(world)
+    check_lost_logs(world, source)
     to_height = a_height(world, source)
     in_flight = random.choice(("keep", "keep", "keep", "drop"))
     options = ["--in-flight", in_flight, *(["--to-height", to_height] if to_height else [])]
@@ -291,7 +312,11 @@ def restore(world: World, to_hosts: bool) -> None:
     shown = " ".join(map(str, [*(path.name for path in source.paths), *options]))
     world.note(f"destroy at block {chain.height}; restore {shown}, with the key of {[node.name for node in heirs]}")
     arguments, before = [*source.paths, *options], digests(source)
+    code, _ = command(world.program, "restore", *arguments, "--dry-run", "--dir", world.new_folder("unused"))
+    # The folder of an heir can have blocks that the source is missing.
+    arguments += ["--allow-incomplete"] * bool(code or heirs)
     rehearsal = succeed(world.program, "restore", *arguments, "--dry-run", "--dir", world.new_folder("unused"))
+    expect(not (code and rehearsal["complete"]), Promise.ONCE, "a complete restore was refused")
     expect(digests(source) == before, Promise.REPLACED, "a dry run has changed its source")
     last = rehearsal["continues"]["height"]
     is_allowed = last == to_height if to_height else source.last <= last <= chain.height + 1
