@@ -6,7 +6,7 @@ use crate::{
     objects::{BucketSnapshot, manifests},
     place::BackupPlace,
     replay::{Recovery, recover},
-    segments,
+    segments::{self, BlockSegment},
     stored::StoredSnapshot,
     trust::{Trust, invalid_snapshot},
 };
@@ -42,7 +42,8 @@ pub fn rehearse(name: &str, options: &RecoveryOptions) -> Result<(Height, Recove
         BackupPlace::Folder(_) => return Ok((from, recovery)),
         BackupPlace::Bucket(..) => {}
     }
-    let (first_block, mut seen) = (segments::list(&place)?.pop_first(), BTreeSet::new());
+    let firsts = segments::list(&place)?;
+    let (first_block, mut seen) = (firsts.first().copied(), BTreeSet::new());
     let after_gaps = recovery.completeness.missed.last().map(|gap| gap.to);
     for listed in manifests(&place)?
         .into_iter()
@@ -61,6 +62,7 @@ pub fn rehearse(name: &str, options: &RecoveryOptions) -> Result<(Height, Recove
                     .into_iter()
                     .try_for_each(|chunk| chunk.map(drop))?;
             }
+            check_parent_of_next(&place, &firsts, &snapshot)?;
             snapshot.supplement()
         };
         match read() {
@@ -76,6 +78,25 @@ pub fn rehearse(name: &str, options: &RecoveryOptions) -> Result<(Height, Recove
         }
     }
     Ok((from, recovery))
+}
+
+/// Only the newest snapshot is verified from the root of trust. The blocks tie an older one to it.
+fn check_parent_of_next(
+    place: &BackupPlace,
+    segments: &BTreeSet<Height>,
+    snapshot: &BucketSnapshot,
+) -> Result {
+    let height = snapshot.manifest.height();
+    let Some(first) = segments.range(..=height.next()).next_back() else {
+        return Ok(());
+    };
+    let segment = BlockSegment::read(place, *first)?;
+    let next = segment.get(height.next());
+    if next.is_some_and(|next| next.block.header.parent != snapshot.manifest.block()) {
+        let why = "the backup's blocks do not continue from it";
+        return Err(invalid_snapshot(&place.name_at(height), &why));
+    }
+    Ok(())
 }
 
 fn read_exports(folder: &Path) -> Result {

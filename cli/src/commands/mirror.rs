@@ -12,13 +12,21 @@ use crate::{
 use books::mirror::{HistoryGap, Mirror, MirrorProgress, UnlinkedRows, Verdict, verify};
 use clap::{Args, Subcommand};
 use client::{Client, paths};
-use ledger::{block::Header, genesis::Genesis, hash::Address};
+use ledger::{
+    block::Header,
+    genesis::{Genesis, Predecessor},
+    hash::Address,
+};
 use node::config::KeyFile;
-use recovery::{trust::Trust, walk::ChainSource};
+use recovery::{
+    trust::{Trust, read_genesis},
+    walk::ChainSource,
+};
 use serde_json::{Value, json};
 use std::{
     cell::Cell,
     collections::BTreeMap,
+    path::{Path, PathBuf},
     time::{Duration, Instant},
 };
 
@@ -67,6 +75,9 @@ pub enum MirrorCommand {
         database: String,
         #[command(flatten)]
         source: SourceArgs,
+        /// After a restore: the old chain's genesis, to check that chain's fees, deposits, refunds and payouts
+        #[arg(long, value_name = "FILE")]
+        past_genesis: Option<PathBuf>,
         #[command(flatten)]
         strict: StrictArgs,
     },
@@ -82,10 +93,11 @@ pub fn run(context: &Context, args: &MirrorArgs) -> Result {
             Some(MirrorCommand::Verify {
                 database,
                 source,
+                past_genesis,
                 strict,
             }),
             None,
-        ) if !has_options => check(context, database, source, *strict),
+        ) if !has_options => check(context, database, source, past_genesis.as_deref(), *strict),
         (None, Some(database)) if !database.is_empty() => follow(context, database, args),
         _ => Err(Failure::usage(
             "expected `mirror DATABASE [OPTIONS]` or `mirror verify DATABASE [OPTIONS]`",
@@ -276,8 +288,22 @@ fn list_or(before: &str, gaps: &[HistoryGap], none: &str) -> String {
     }
 }
 
-fn check(context: &Context, database: &str, args: &SourceArgs, strict: StrictArgs) -> Result {
+fn check(
+    context: &Context,
+    database: &str,
+    args: &SourceArgs,
+    past_genesis: Option<&Path>,
+    strict: StrictArgs,
+) -> Result {
     let (trust, trusted) = args.trust(context)?;
+    let continues = match &trust {
+        Trust::Genesis(genesis) => genesis.content.continues,
+        Trust::Blocks(..) | Trust::SelfSigned => None,
+    };
+    let past_genesis = match past_genesis {
+        Some(file) => read_past_genesis(file, continues)?,
+        None => None,
+    };
     let is_given = args.trust.given()?.is_some();
     let nodes = || match is_given {
         true => clients(context, &trust),
@@ -287,13 +313,13 @@ fn check(context: &Context, database: &str, args: &SourceArgs, strict: StrictArg
     let running = || Ok(nodes().map_err(|failure| Failure::unreachable(failure.message))?);
     let mut sources = Vec::from_iter(args.files()?);
     sources.push(ChainSource::nodes(&running));
-    let mut verdict = verify(database, &trust, &mut sources).map_err(|error| {
+    let mut verdict = verify(database, &trust, past_genesis, &mut sources).map_err(|error| {
         let mut failure = Failure::from(error);
         failure.details.insert("ok".into(), false.into());
         failure
     })?;
     let checked = if verdict.ok {
-        strict.check(unchecked_rows(&verdict))
+        strict.check(unchecked_rows(&verdict, continues))
     } else {
         let message = "the mirror differs from the chain";
         Err(
@@ -312,13 +338,30 @@ fn check(context: &Context, database: &str, args: &SourceArgs, strict: StrictArg
     Ok(())
 }
 
-fn unchecked_rows(verdict: &Verdict) -> Option<Failure> {
-    (!verdict.unchecked.is_empty()).then(|| {
-        unchecked(
-            list_or("no source could confirm", &verdict.unchecked, ""),
-            "start the nodes that are down, name one that has all blocks with --node, or add a backup or a node's folder with --from",
-        )
-    })
+/// The trusted genesis names the old chain's id, which is the hash of that chain's genesis.
+fn read_past_genesis(file: &Path, continues: Option<Predecessor>) -> Result<Option<Genesis>> {
+    let genesis = read_genesis(file)?;
+    if continues.is_none_or(|before| before.chain_id != genesis.chain) {
+        let message = format!(
+            "the trusted genesis does not continue the chain of {}",
+            file.display()
+        );
+        return Err(Failure::new(Exit::Disagreement, "other_chain", message)
+            .help("pass the genesis.json from before the last restore"));
+    }
+    // The blocks of protocol 2 cannot be executed.
+    Ok((!genesis.is_legacy).then_some(genesis.content))
+}
+
+fn unchecked_rows(verdict: &Verdict, continues: Option<Predecessor>) -> Option<Failure> {
+    let first = verdict.unchecked.iter().map(|gap| gap.from).min()?;
+    let mut remedy = "start the nodes that are down, name one that has all blocks with --node, or add a backup or a node's folder with --from".to_owned();
+    if continues.is_some_and(|before| first <= before.height) {
+        remedy +=
+            "; the blocks before the restore also need the old chain's genesis in --past-genesis";
+    }
+    let message = list_or("no source could confirm", &verdict.unchecked, "");
+    Some(unchecked(message, remedy))
 }
 
 fn verdict_text(verdict: &Verdict) -> String {

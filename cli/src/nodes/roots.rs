@@ -6,7 +6,7 @@ use super::{
         self, AnsweringNode, ComparisonOptions, ComparisonRole, JudgedNode, NodeToCompare,
         NodeVerdict, RootComparison, RootVerdict, UnknownReason, text::NamedVerdict,
     },
-    ask_all, chain_of, local_nodes, none_answers, other_chain_text,
+    ask_all, chain_of, known_nodes, none_answers, other_chain_text,
     others::{self, OtherNode},
 };
 use crate::{
@@ -145,13 +145,14 @@ pub fn compare_nodes(selection: &Selection, options: ComparisonOptions<'_>) -> R
             failures.into_iter().flatten(),
         )));
     }
-    let local = match options.adds_validators && selection.is_given {
-        true => unselected_local_nodes(selection, chain),
-        false => Vec::new(),
+    let unselected = if options.adds_validators && selection.is_given {
+        unselected_nodes(selection, chain)
+    } else {
+        Vec::new()
     };
     let options = ComparisonOptions {
         prefers_common_height: true,
-        local_nodes: &local,
+        unselected: &unselected,
         ..options
     };
     let (comparison, others) = others::compare_all(selection, nodes, Some(chain), options);
@@ -174,12 +175,12 @@ pub fn compare_nodes(selection: &Selection, options: ComparisonOptions<'_>) -> R
     Ok(roots)
 }
 
-/// The folder knows at once that one of its nodes has stopped or diverged. The other nodes serve
-/// that node's last attestation for some seconds more.
-fn unselected_local_nodes(selection: &Selection, chain: ChainId) -> Vec<NodeToCompare> {
-    let mut local = local_nodes(&selection.dir).unwrap_or_default();
-    local.retain(|node| !selection.nodes.iter().any(|given| given.is_same(node)));
-    ask_all(&local, |known| {
+/// The nodes of the folder that `--node` has left out. A validator's own answer is better evidence
+/// than its attestation, which still agrees for some seconds after it has stopped.
+fn unselected_nodes(selection: &Selection, chain: ChainId) -> Vec<NodeToCompare> {
+    let mut known = known_nodes(&selection.dir).unwrap_or_default();
+    known.retain(|node| !selection.nodes.iter().any(|given| given.is_same(node)));
+    ask_all(&known, |known| {
         let (mut node, _) = to_compare(selection, known, known.answer(known.timeout()), chain);
         if node.role == ComparisonRole::Selected {
             node.role = ComparisonRole::Other;

@@ -15,6 +15,7 @@ use super::{
 use client::{Error, ErrorKind, Result};
 use ledger::{
     block::CommittedBlock,
+    genesis::Genesis,
     hash::StateRoot,
     heights::{Heights, merged, within, without},
     light::{HeaderPath, LightBlock},
@@ -64,9 +65,16 @@ pub struct RowDifference {
     pub columns: Vec<String>,
 }
 
+/// `past_genesis` must be that of the chain which the trusted genesis continues.
+///
 /// # Errors
 /// `NotVerified` if the mirror's last block is not of the trusted chain. Wrong rows are no error.
-pub fn verify(place: &str, trust: &Trust, sources: &mut [ChainSource<'_>]) -> Result<Verdict> {
+pub fn verify(
+    place: &str,
+    trust: &Trust,
+    past_genesis: Option<Genesis>,
+    sources: &mut [ChainSource<'_>],
+) -> Result<Verdict> {
     let mut database = place::open(place, false)?;
     database.begin(false)?;
     let block = last_block(&mut *database)?;
@@ -76,7 +84,7 @@ pub fn verify(place: &str, trust: &Trust, sources: &mut [ChainSource<'_>]) -> Re
         strays.extend((strays.len() < NAMED_MAX).then_some((table, row)))
     })?;
     let mut walk = Walk::new(trust.clone(), None)?;
-    walk.until = height;
+    (walk.until, walk.past_genesis) = (height, past_genesis);
     let mut warnings = Vec::new();
     let mut usable = Vec::new();
     for source in sources {

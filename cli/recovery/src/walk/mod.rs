@@ -67,6 +67,8 @@ pub struct Walk {
     pub tip: Option<Tip>,
     /// The last height to go to.
     pub until: Height,
+    /// The genesis of the chain that the trusted one continues. The walk then begins there.
+    pub past_genesis: Option<Genesis>,
     trust: Trust,
 }
 
@@ -82,6 +84,7 @@ impl Walk {
         let walk = Self {
             tip,
             until: Height(u64::MAX),
+            past_genesis: None,
             trust,
         };
         if let Some((before, last)) = walk.genesis().and_then(|g| g.continues).zip(walk.last())
@@ -117,7 +120,11 @@ impl Walk {
     }
 
     fn has_state(&self) -> bool {
-        self.tip.is_some() || self.genesis().is_some_and(|g| g.continues.is_none())
+        self.tip.is_some() || self.first_genesis().is_some_and(|g| g.continues.is_none())
+    }
+
+    fn first_genesis(&self) -> Option<&Genesis> {
+        self.past_genesis.as_ref().or(self.genesis())
     }
 
     pub fn height(&self) -> Height {
@@ -197,7 +204,7 @@ impl Walk {
         let invalid = |why: &dyn std::fmt::Display| {
             invalid_snapshot(&format!("block {}", header.height), why)
         };
-        let (state, chain) = match (tip, self.genesis()) {
+        let (state, chain) = match (tip, self.first_genesis()) {
             (Some(tip), _) => (tip.state.clone(), tip.block.header.chain),
             (None, Some(genesis)) => (
                 State::genesis(genesis).map_err(|e| invalid(&e))?,

@@ -92,7 +92,7 @@ pub fn run(context: &Context, strict: StrictArgs) -> Result {
     let mut verdicts = Vec::from_iter(nodes.iter().map(|node| (&*node.name, &node.verdict)));
     verdicts.extend(others.iter().map(|node| (&*node.name, &node.verdict)));
     let difference = text::difference(&verdicts);
-    let uncertified = strict.check(uncertified_roots(&nodes));
+    let uncertified = strict.check(uncertified_roots(context, &nodes));
     let has_diverged = has_diverged_validator(&nodes, &others);
     let testnet = Testnet::at(&context.dir);
     let injected = testnet.faults().unwrap_or_default();
@@ -166,7 +166,7 @@ pub fn run(context: &Context, strict: StrictArgs) -> Result {
         .with_details(&document))
 }
 
-fn uncertified_roots(nodes: &[NodeStatus]) -> Option<Failure> {
+fn uncertified_roots(context: &Context, nodes: &[NodeStatus]) -> Option<Failure> {
     let uncertified = RootVerdict::Unknown {
         reason: UnknownReason::NoCertificate,
     };
@@ -175,7 +175,7 @@ fn uncertified_roots(nodes: &[NodeStatus]) -> Option<Failure> {
     (!reasons.is_empty()).then(|| {
         unchecked(
             format!("not checked: {reasons}"),
-            "check the state root with `tintype verify roots --trust HEIGHT:HASH` and a recent block from a source that you trust",
+            context.advice("check the state root with `tintype verify roots --trust HEIGHT:HASH` and a recent block from a source that you trust"),
         )
     })
 }

@@ -85,8 +85,8 @@ pub struct ComparisonOptions<'a> {
     pub prefers_common_height: bool,
     /// Whether to add the validators that are not among the nodes.
     pub adds_validators: bool,
-    /// Further nodes whose folders are here. Each speaks for the added validator that has its key.
-    pub local_nodes: &'a [NodeToCompare],
+    /// Further nodes that were asked. Each speaks for the added validator that has its key.
+    pub unselected: &'a [NodeToCompare],
     /// The attestations of the snapshots up to this height get no more time to arrive.
     pub attested_up_to: Height,
 }

@@ -169,10 +169,10 @@ impl<'a> Survey<'a> {
             if let Some(node) = given.find(|node| node.key.is_none() && node.name == name) {
                 node.key = listed.validator;
             } else if self.options.adds_validators {
-                let local = (self.options.local_nodes.iter())
+                let asked = (self.options.unselected.iter())
                     .filter(|node| node.key == listed.validator)
                     .min_by_key(|node| node.answer.is_err());
-                let node = local.cloned().unwrap_or_else(|| NodeToCompare {
+                let node = asked.cloned().unwrap_or_else(|| NodeToCompare {
                     name,
                     key: listed.validator,
                     answer: Err("its API was not asked".into()),

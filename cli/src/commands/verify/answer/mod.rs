@@ -48,7 +48,8 @@ const AMOUNTS_NOTE: &str =
     "integers as the ledger stores them: if the chain's unit has two decimals, 1,250 is 12.50";
 /// The unproven fields of the HTTP API and of releases up to 0.1.7, besides those that each kind of
 /// answer names, and the evidence that a trusted block makes unnecessary.
-const EXPECTED_UNPROVEN: [&str; 10] = [
+const EXPECTED_UNPROVEN: [&str; 11] = [
+    "applied_in",
     "certificate",
     "failed_operation",
     "fee",

@@ -80,7 +80,7 @@ pub(super) fn failure(context: &Context, roots: &Roots, is_height_given: bool) -
         });
     Some(unchecked(
         format!("not checked: {reasons}"),
-        Vec::from_iter(remedies).join("; "),
+        context.advice(&Vec::from_iter(remedies).join("; ")),
     ))
 }
 
@@ -149,5 +149,5 @@ fn take_snapshot(context: &Context, roots: &Roots) -> String {
     {
         return format!("`tintype snapshot take{node}`");
     }
-    format!("`tintype snapshot take --from KEY{node}` with the key of any account")
+    format!("`tintype snapshot take --from NAME{node}` with the key of any account")
 }
