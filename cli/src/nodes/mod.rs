@@ -32,7 +32,6 @@ pub mod saved_proof;
 pub mod sender;
 pub(crate) mod snapshot_wait;
 pub mod status;
-pub mod testnet_tokens;
 #[cfg(test)]
 mod tests;
 pub(crate) mod token_advice;

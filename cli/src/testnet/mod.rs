@@ -32,6 +32,7 @@ pub mod process;
 pub mod readiness;
 pub(crate) mod removal;
 pub mod saved;
+pub mod tokens;
 pub mod twin;
 
 use crate::failure::{Exit, Failure, Result};

@@ -6,7 +6,6 @@ use crate::{
     nodes::{
         context::Context,
         status::{NetworkStatus, Poller},
-        testnet_tokens::ExplorerLink,
         view,
     },
     output::{
@@ -25,7 +24,9 @@ use crate::{
         launch,
         layout::Layout,
         lock::{LauncherLock, TestnetLock, lock_testnet_unless},
-        network_config, ports, process, twin,
+        network_config, ports, process,
+        tokens::ExplorerLink,
+        twin,
     },
 };
 use clap::Args;

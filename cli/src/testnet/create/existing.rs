@@ -3,13 +3,31 @@
 use super::{
     accounts::{FAUCET, is_usual_name},
     plan::Plan,
+    staging::make_dir,
 };
 use crate::{
     failure::{Failure, Result},
-    testnet::{Testnet, layout::Layout},
+    testnet::{
+        Testnet,
+        layout::Layout,
+        lock::{TestnetLock, lock_testnet_unless},
+    },
 };
 use ledger::{genesis::GenesisAccount, store::volume};
 use std::collections::BTreeSet;
+
+/// Locks a testnet that may not exist yet. No folder is created for a plan that is invalid.
+pub fn lock_for_creation(
+    testnet: &Testnet,
+    plan: &Plan,
+    is_interrupted: &dyn Fn() -> bool,
+) -> Result<TestnetLock> {
+    if !testnet.dir().is_dir() {
+        needs_creation(testnet, plan)?;
+        make_dir(testnet.dir())?;
+    }
+    lock_testnet_unless(testnet, is_interrupted)
+}
 
 /// Whether a new testnet must be created, or the existing one can be resumed. Changes nothing, so invalid options are rejected before
 /// anything is created or deleted.

@@ -6,13 +6,14 @@ use super::{
 };
 use crate::{
     failure::{Failure, Result},
+    files::write_public,
     output::observer::NOTES,
     testnet::{Testnet, lock::lock_testnet},
 };
 use ledger::{
     genesis::Genesis,
     keys::SecretKey,
-    store::{Wal, disk, volume},
+    store::{Wal, volume},
 };
 use node::config::{Config, NodeDir, write_key};
 use recovery::{replaced, replay::Recovery, restore_report::RestoreReport, workspace::Workspace};
@@ -83,6 +84,6 @@ pub fn create_host(
         true => Wal::create_never_signed(&dir.wal())?,
         false => dir.mark_key_as_copied(None)?,
     }
-    disk::write_atomic(&dir.genesis_file(), genesis.to_json().as_bytes())?;
+    write_public(&dir.genesis_file(), genesis.to_json().as_bytes())?;
     remove_staging(&staging).map(|()| report)
 }

@@ -15,6 +15,7 @@ use super::{
 };
 use crate::{
     failure::{Failure, Result},
+    files::write_public,
     output::observer::NOTES,
     testnet::{
         ORIGINALS, Testnet,
@@ -213,7 +214,7 @@ impl Migration {
                 )?;
             }
             disk::remove_dir(first.path())?;
-            disk::write_atomic(&staging.join(GENESIS), genesis.to_json().as_bytes())?;
+            write_public(&staging.join(GENESIS), genesis.to_json().as_bytes())?;
             report.save(&staging)?;
             sync_tree(&staging).map_err(|e| Failure::io("cannot sync", &staging, &e))?;
             durable_move(&staging, &self.dir.join(BUILT)).map(|()| report)

@@ -12,16 +12,19 @@ mod staging;
 mod successor;
 
 pub use accounts::{FAUCET, IMPERSONATOR, is_usual_name};
-pub use existing::needs_creation;
+pub use existing::{lock_for_creation, needs_creation};
 pub use host::create_host;
 pub use migrate::Migration;
 pub use nodes::{add_node, add_validator_node, config, restore_missing_files};
 pub use plan::{Plan, VALIDATORS_MAX};
-pub use staging::{lock_for_creation, make_dir};
+pub use staging::make_dir;
 pub use successor::{SuccessorPlan, create_successor};
 
 use super::{Testnet, copy::sync_tree, layout::Layout, network_config};
-use crate::failure::{Failure, Result};
+use crate::{
+    failure::{Failure, Result},
+    files::write_public,
+};
 use accounts::{ACCOUNTS, create_account, create_accounts, with_listed};
 use ledger::{
     genesis::{Genesis, GenesisAccount, GenesisValidator, PROTOCOL_VERSION},
@@ -151,7 +154,7 @@ fn create(
     }
     network_config::update_peers(staging)?;
     // The genesis is written last. A folder that has one is complete.
-    Ok(write_atomic(&staging.genesis_file(), text.as_bytes())?)
+    write_public(&staging.genesis_file(), text.as_bytes())
 }
 
 /// The name of the folder and random digits, so that testnets in folders of the same name are different chains.

@@ -3,13 +3,13 @@
 use super::make_dir;
 use crate::{
     failure::{Failure, Result},
-    nodes::testnet_tokens::inherit_tokens,
     testnet::{
         Member, Testnet,
         copy::{share, sync_tree},
         is_reserved,
         layout::Layout,
         looks_like_address, network_config, ports,
+        tokens::inherit_tokens,
     },
 };
 use ledger::{

@@ -1,31 +1,12 @@
 //! The folders in which a testnet is built, and the move of a complete one into place.
 
-use super::{Plan, needs_creation};
 use crate::{
     failure::{Failure, Result},
-    testnet::{
-        Testnet,
-        layout::SENTRIES_FILE,
-        lock::{TestnetLock, lock_testnet_unless},
-        remove,
-    },
+    testnet::{Testnet, layout::SENTRIES_FILE, remove},
 };
 use ledger::store::disk;
 use recovery::restore_report::REPORT_FILE;
 use std::{fs, io::ErrorKind, path::Path};
-
-/// Locks a testnet that may not exist yet. No folder is created for a plan that is invalid.
-pub fn lock_for_creation(
-    testnet: &Testnet,
-    plan: &Plan,
-    is_interrupted: &dyn Fn() -> bool,
-) -> Result<TestnetLock> {
-    if !testnet.dir().is_dir() {
-        needs_creation(testnet, plan)?;
-        make_dir(testnet.dir())?;
-    }
-    lock_testnet_unless(testnet, is_interrupted)
-}
 
 /// Creates a folder and its missing parents, durably.
 pub fn make_dir(dir: &Path) -> Result {

@@ -228,12 +228,18 @@ pub(super) fn check_quorum(testnet: &Testnet, folder: &Path) -> Result {
         !copy.path().exists() || volume::content(&copy.wal()).is_ok_and(|files| !files.is_empty())
     };
     let mut voters = testnet.members()?;
-    voters.retain(|member| is_linked(member) && may_vote(member));
+    voters.retain(may_vote);
+    let all_keys = own_keys(&voters);
+    voters.retain(is_linked);
     let keys = own_keys(&voters);
     for set in sets {
+        let needs_no_peer =
+            |one: &Validator| all_keys.contains(&one.public_key) && set.is_quorum(one.power);
         let (present, absent): (Vec<&Validator>, Vec<&Validator>) =
             set.iter().partition(|one| keys.contains(&one.public_key));
-        if set.is_quorum(Power(present.iter().map(|one| one.power.0).sum())) {
+        if set.iter().any(needs_no_peer)
+            || set.is_quorum(Power(present.iter().map(|one| one.power.0).sum()))
+        {
             continue;
         }
         let absent = Vec::from_iter(absent.iter().map(|one| one.address.to_bech32()));

@@ -67,7 +67,7 @@ class Changes(unittest.TestCase):
         others = ("load typo", "save other", "add", "remove node0", "diverge node0", "heal", "down", "--fresh")
         with self.locked():
             lines = [f"testnet {line}" for line in (*controls, *others)]
-            for command in self.waiting(*lines, "migrate"):
+            for command in self.waiting(*lines, "migrate", "restore testnet/node0"):
                 command.kill()
                 command.wait()
             self.assertEqual((self.pids(), program("testnet saved")["saved"]), (before, []))
@@ -127,6 +127,29 @@ class Changes(unittest.TestCase):
         (self.home / "unfinished-load").write_text("good")
         advice = self.refusal("testnet --detach", 1, "unfinished_load")["help"]
         program(*re.findall("`tintype (.*)`", advice))
+        program("tx transfer alice bob 1")
+
+    def test_an_old_copy_without_the_first_block_needs_its_snapshot(self) -> None:
+        program = self.program
+        program.start_testnet("--validators 1 --dir source")
+        program("snapshot take --dir source")
+        program.start_testnet(f"--validators 1 --fork {program.url('source/node0')}")
+        program("testnet save old")
+        (self.home / "saved/old/contents.json").unlink()
+        program("testnet load old")
+        shutil.rmtree(self.home / "saved/old/node0/snapshots/chunks")
+        self.refusal("testnet load old", 1, "copy_damaged")
+
+    def test_a_private_copy_needs_the_sentries_that_it_admits(self) -> None:
+        program = self.program
+        program.start_testnet("--validators 2 --sentries --private")
+        program("testnet save base")
+        program("testnet down")
+        sentry, away = self.home / "node1-sentry", program.folder / "away"
+        sentry.rename(away)
+        self.refusal("testnet load base", 3, "no_quorum")
+        away.rename(sentry)
+        program("testnet load base")
         program("tx transfer alice bob 1")
 
     def test_a_saved_copy_keeps_its_quorum(self) -> None:

@@ -3,14 +3,14 @@
 //! The link's token can only read, and is listed and removed like any other. Nodes store only its
 //! hash, so a private file keeps the token itself, and each command prints the same link.
 
-use super::LOCAL_TIMEOUT;
-use crate::{
-    failure::Result,
-    testnet::{Member, Testnet, launch::explorer_address, lock::lock_testnet},
-};
+use super::{Member, Testnet, launch::explorer_address, lock::lock_testnet};
+use crate::failure::Result;
 use client::Client;
 use node::config::{StoredToken, TokenScope, hash_token, read_text, read_tokens, write_key_text};
+use std::time::Duration;
 
+/// The node may be paused.
+const STATUS_TIMEOUT: Duration = Duration::from_millis(1500);
 const LINK_TOKEN_NAME: &str = "explorer-link";
 const LINK_TOKEN_FILE: &str = "explorer-token";
 const REDIRECT_FILE: &str = "explorer.html";
@@ -31,7 +31,7 @@ impl ExplorerLink {
         let is_refused = || {
             let status = Client::new("", &address)
                 .without_proxy()
-                .status(LOCAL_TIMEOUT);
+                .status(STATUS_TIMEOUT);
             status.is_err_and(|error| error.code == "unauthorized")
         };
         let needs_token = testnet.genesis()?.members.is_some() || is_refused();
