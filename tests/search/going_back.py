@@ -29,7 +29,9 @@ def save(world: World) -> None:
     world.close_libraries()
     name = world.new_folder("saved").name
     world.note(f"testnet save {name}")
+    refused = world.program.spawn(f"testnet load typo --dir {world.net.home}")
     saved = succeed(world.program, "testnet", "save", name, "--dir", world.net.home)
+    expect(refused.wait() == 3, Promise.LOAD, "a copy that does not exist is not refused")
     read_states(world)
     world.chain.advance()
     root = world.chain.blocks[saved["height"]].header.state_root

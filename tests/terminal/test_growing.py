@@ -219,7 +219,7 @@ class OldBlocks(Testnet):
         program = self.program
         program.start_testnet("--validators 1")
         paid = program("tx transfer alice bob 5")
-        program("testnet add late --validator --sync snapshot")
+        program("testnet add late --validator --sync snapshot --no-backfill")
         advice = program("testnet remove node0", 3)["error"]["help"]
         self.follow(advice, "add")
         eventually("the blocks are copied", lambda: program.run("testnet remove node0")[0] == 0)
