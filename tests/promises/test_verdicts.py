@@ -150,6 +150,28 @@ class MissingEvidence(Scene):
             self.assert_has(program(f"{line} --genesis testnet/genesis.json"), ok=True, trusted=True)
 
 
+class WithoutHeaders(Scene):
+    def test_a_node_that_cannot_trace_its_validators_to_the_genesis_is_unchecked(self):
+        program = self.program
+        program.start_testnet("--validators 1")
+        program("testnet add second --validator --sync blocks")
+        program("testnet remove node0")
+        program("tx transfer alice bob 1")
+        block = program(f"query block {program('snapshot take')['height']}")
+        trust = "--trust {height}:{hash}".format(**block)
+        program(f"testnet add late --sync snapshot --no-backfill {trust}")
+        program.reach("testnet/late", program("tx transfer alice bob 1")["height"])
+        program("verify ledger late")
+        program("testnet stop late")
+        shutil.rmtree(program.folder / "testnet/late/validators/headers")
+        self.assert_fails("verify ledger late", 4, "unchecked")
+        program("testnet start late")
+        eventually("it has caught up", lambda: program("status --ready --dir testnet/late"))
+        self.assert_fails("doctor --dir testnet/late", 4, "unchecked")
+        program("doctor --dir testnet/late --no-strict")
+        program(f"verify roots --dir testnet/late {trust}")
+
+
 class OlderSnapshots(Scene):
     def back_up(self, place, snapshots):
         """Stores so many new snapshots. Returns the height of the last."""
@@ -172,6 +194,6 @@ class OlderSnapshots(Scene):
         eventually("the chain is ahead", lambda: program("tx transfer alice bob 2")["height"] > undone)
         self.back_up("backups", 1)
         program("backup verify backups")
-        for part in ("manifests", "chunks", "supplements"):
-            shutil.copytree(program.folder / "undone" / part, program.folder / "backups" / part, dirs_exist_ok=True)
+        source, target = program.folder / "undone", program.folder / "backups"
+        shutil.copytree(source, target, ignore=shutil.ignore_patterns("blocks", "start", "older"), dirs_exist_ok=True)
         self.assertIn("do not continue", program("backup verify backups", 4)["error"]["message"])
