@@ -23,7 +23,7 @@ RETRY_SECONDS = 0.3
 # A validator that has attested none of so many snapshots must be unknown.
 STALE_SNAPSHOTS = 6
 DIFFERS = 4
-COMMANDS = (("verify", "roots"), ("verify", "roots", "--strict"), ("status",))
+COMMANDS = (("verify", "roots"), ("verify", "roots", "--no-strict"), ("status",))
 
 
 class Knowledge:
@@ -121,7 +121,7 @@ class Knowledge:
         for node, verdict in verdicts.items():
             yield from (f"{shown}: {fault}" for fault in self.faults_of_verdict(node, verdict, selected))
 
-        is_strict = "--strict" in words
+        is_strict = "verify" in words and "--no-strict" not in words
         judged = selected + self.validators * (is_strict or "--node" not in words)
         is_sound = all(node in self.live for node in (*selected, *self.validators)) and not self.has_wrong_clock
         results = {verdicts.get(node, {}).get("result") for node in judged}
