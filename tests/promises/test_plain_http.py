@@ -119,7 +119,9 @@ class PlainHttp(unittest.TestCase):
         eventually("its folder needs no CA", lambda: paris("query block 1 --dir later"))
 
         self.assertIn(secure, self.desk(f"query block 1 --node {url} --unverified", 3)["error"]["help"])
-        advice = re.search("`tintype (remote add .*?)`", self.desk("status --dir moved", 5)["error"]["help"])[1]
+        refused = self.desk("status --dir moved", 5)
+        self.assertIn(secure, refused["remedies"][0]["action"])
+        advice = re.search("`tintype (remote add .*?)`", refused["error"]["help"])[1]
         desk = with_variables(self.desk, TINTYPE_CA_FILE=str(paris.folder / "later/tls.pem"))
         text_of(desk, advice)
         self.assertTrue(desk("query validators --dir moved")["verified"])

@@ -1,4 +1,4 @@
-//! Says how to get a new token for a node on another host that refuses this one's requests.
+//! Says how to get a new token, or to use TLS, for a node on another host that refuses requests.
 
 use super::{
     KnownNode,
@@ -48,6 +48,19 @@ pub fn with_token_help(failure: Failure, remote: &Client) -> Failure {
 }
 
 impl Advice {
+    /// For a node that refuses plain HTTP. `help` is that of its error.
+    pub(super) fn use_tls(name: &str, help: &str) -> Self {
+        let mut remedy = Remedy::from(RemedyKind::FixFiles);
+        remedy.action = format!("The node runs, but accepts only TLS: {help}");
+        Self {
+            remedy,
+            node: name.to_owned(),
+            host: "here",
+            how: None,
+            command: None,
+        }
+    }
+
     /// For a node on another host that answers, but refuses this host's token or key. `dir` is the
     /// folder that knows the node.
     pub(super) fn new_token(known: &KnownNode, name: &str, dir: &Path) -> Self {

@@ -228,6 +228,10 @@ impl NodeStatus {
             self.remedies = vec![Advice::new_token(known, &self.name, dir)];
             return;
         }
+        if let Some(failure) = self.failure.as_ref().filter(|f| f.code == "tls_required") {
+            self.remedies = vec![Advice::use_tls(&self.name, &failure.help)];
+            return;
+        }
         let place = NodePlace::of_known(known);
         let diagnosis = diagnose(&Facts {
             folder,
