@@ -12,7 +12,7 @@ use ledger::{
 };
 use serde_json::Value;
 
-/// Transactions of 240 kB. Their JSON has six bytes for each byte of a value, and two in hex.
+/// Transactions of 240 kB. Their JSON has ten bytes for each byte of a value.
 fn large(api: &TestApi, nonces: std::ops::Range<u64>) -> Vec<SignedTransaction> {
     let put = Operation::Put {
         space: "heavy".into(),
@@ -26,11 +26,11 @@ fn large(api: &TestApi, nonces: std::ops::Range<u64>) -> Vec<SignedTransaction> 
 #[tokio::test]
 async fn a_block_that_is_too_large_for_one_answer_has_pages() {
     let api = test_api();
-    api.node.commit_transactions(large(&api, 0..23));
+    api.node.commit_transactions(large(&api, 0..19));
     let (status, body) = api.get("/v1/blocks/1?details=true").await;
     assert_eq!(status, StatusCode::PAYLOAD_TOO_LARGE);
     assert!(String::from_utf8_lossy(&body).contains("add `from=0`"));
-    for (from, count, next) in [(0, 5, Some(5)), (20, 3, None), (23, 0, None)] {
+    for (from, count, next) in [(0, 4, Some(4)), (16, 3, None), (19, 0, None)] {
         let path = format!("/v1/blocks/1?details=true&from={from}");
         let page: Value = api.read(&path).await;
         let details = page["transactions_detail"].as_array().unwrap();
