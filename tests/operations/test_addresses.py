@@ -203,9 +203,9 @@ class Addresses(unittest.TestCase):
         eventually("paris knows rome", lambda: "192.0.2.2:26001" in (paris.folder / "nodes.json").read_text())
         for one in sites:
             one("status --wait 60")
-            self.assertTrue(one("verify roots")["agree"])
+            eventually("the roots are checked", lambda one=one: one("verify roots")["agree"])
         rome.stop()
-        eventually("rome is missed", lambda: paris("verify roots", 5))
+        eventually("rome is missed", lambda: paris("verify roots --no-strict", 5))
 
     def invitation(self, site: Site) -> str:
         site.init()

@@ -125,7 +125,7 @@ class Joining(unittest.TestCase):
             one.start()
         eventually("three run", lambda: paris.do("tintype status paris rome oslo --ready"))
         self.assertIn("bern is unreachable", paris.ask("tintype status", 1)["error"]["message"])
-        paris.ask("tintype verify roots", 5)
+        paris.ask("tintype verify roots --no-strict", 5)
         paris.do("tintype status --ready")
         file.write_text(file.read_text().replace("[http]", "[http]\nrequire_token = true"))
         bern.start()
@@ -141,6 +141,7 @@ class Joining(unittest.TestCase):
         key = self.join(lima)
         lima.start()
         self.await_nodes(lima, [*NAMES, "lima"])
+        lima.do(JOIN.inline("tintype status --backfilled --wait 86400"))
         self.approve(f"tintype tx validator add {key} --name lima")
         self.await_nodes(self.paris, [*NAMES, "lima"])
         for one in (*self.four, lima):

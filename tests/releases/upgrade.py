@@ -190,7 +190,7 @@ class Network:
 
     def start_backup(self, program: Program, place: str, options: str) -> subprocess.Popen[str]:
         step(f"run the backup {place} with the {self.age_of(program)} binary")
-        words = [program.binary, "backup", f"backups/{place}", "--every=50", *options.split()]
+        words = [str(program.binary), "backup", f"backups/{place}", "--every=50", *options.split()]
         with (program.folder / "backups.log").open("a") as log:
             process = subprocess.Popen(words, cwd=program.folder, env=program.env, stdout=log, stderr=log, text=True)
         program.cleanup.callback(stop, process)

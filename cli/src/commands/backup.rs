@@ -2,6 +2,7 @@
 
 use crate::{
     archives::{S3_HELP, completeness::CompletenessArgs, trust::TrustArgs},
+    commands::verify::strictness::StrictArgs,
     failure::{Exit, Failure, Result},
     nodes::{KnownNode, context::Context},
     output::table::{fields, grouped},
@@ -57,6 +58,8 @@ pub enum BackupCommand {
         trust: TrustArgs,
         #[command(flatten)]
         completeness: CompletenessArgs,
+        #[command(flatten)]
+        strict: StrictArgs,
     },
 }
 
@@ -67,10 +70,11 @@ pub fn run(context: &Context, args: &BackupArgs) -> Result {
                 place,
                 trust,
                 completeness,
+                strict,
             }),
             None,
         ) if args.trust.given()?.is_none() => {
-            return verify(context, place, trust, *completeness).map_err(|mut failure| {
+            return verify(context, place, trust, *completeness, *strict).map_err(|mut failure| {
                 let failed = ["ok", "complete"].map(|field| (field.to_owned(), false.into()));
                 failure.details.extend(failed);
                 failure
@@ -200,8 +204,10 @@ fn verify(
     place: &str,
     trust: &TrustArgs,
     completeness: CompletenessArgs,
+    strict: StrictArgs,
 ) -> Result {
     let (from, recovery) = rehearse(place, &trust.for_recovery(context)?)?;
+    strict.check_trusted(context, &recovery)?;
     check_no_gap(&recovery.completeness.missed, from, recovery.last.height)?;
     let complete = completeness.check(context, &recovery.completeness)?;
     let (last, trusted) = (recovery.last, !matches!(recovery.trust, Trust::SelfSigned));
