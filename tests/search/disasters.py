@@ -164,17 +164,17 @@ def damage_running_node(world: World) -> None:
 
 
 @step(0.4, World.is_calm)
-def damage_snapshots(world: World) -> None:
-    """A bit changes in each chunk of a running node. Its next start must still find a snapshot."""
+def lose_chunks(world: World) -> None:
+    """A running node loses all files of its chunks. Its next start must still find a snapshot."""
     world.settle()
     node = world.random.choice(world.net.nodes)
     before = node.get("status")["snapshot"]
     if not before:
         return
-    world.note(f"a bit changes in each chunk of {node.name}, which then stops")
+    world.note(f"{node.name} loses its chunks, and then stops")
     world.net.pause(node)
     for file in node.folder.glob("snapshots/chunks/" + "?" * 64):
-        flip_bits(file, file.stat().st_size // 2, 1)
+        file.unlink()
     world.net.resume(node)
     world.net.end(node, "stop")
     recover(Operator(world), world.chain.height)
