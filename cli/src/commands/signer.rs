@@ -36,7 +36,7 @@ pub struct SignerArgs {
         env = "TINTYPE_SIGNER_ALLOW"
     )]
     pub allow: Vec<PublicKey>,
-    /// Sign from this height on. Give it once, and only if the key has signed nothing there elsewhere
+    /// Sign from this height on. Give it only if the key has signed nothing there elsewhere
     #[arg(long, value_name = "HEIGHT")]
     pub vote_from: Option<u64>,
     /// Let a spare node take over in the middle of a height, if the active node is lost

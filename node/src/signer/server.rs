@@ -56,6 +56,8 @@ pub struct Signer {
     first_height: Height,
     nodes: Vec<PublicKey>,
     guard: Guard,
+    /// The option, until the guard has taken it. A new guard can judge it only once it is asked.
+    vote_from: Option<Height>,
     /// What the file has.
     saved: Guard,
     file: GuardFile,
@@ -80,7 +82,7 @@ impl Signer {
         let lock = DirLock::acquire(dir).map_err(io::Error::other)?;
         let (file, saved) = GuardFile::open(dir, genesis.chain_id())?;
         let mut guard = saved.clone();
-        guard.floor = options.vote_from.or(guard.floor);
+        let vote_from = options.vote_from.filter(|height| !guard.vote_from(*height));
         let is_kept = |node: &PublicKey| !options.hand_over && options.nodes.contains(node);
         guard.holder = guard.holder.filter(is_kept);
         Ok(Self {
@@ -89,6 +91,7 @@ impl Signer {
             first_height: genesis.base_height().next(),
             nodes: options.nodes,
             guard,
+            vote_from,
             saved,
             file,
             heights: HashMap::new(),
@@ -228,7 +231,13 @@ impl Signer {
         let may_ask = is_own && self.guard.holder == Some(node);
         let before = self.guard.height;
         let is_new = self.guard.floor.is_none();
-        let admitted = may_ask.then(|| self.guard.admit(asked, self.first_height));
+        let mut admitted = may_ask.then(|| self.guard.admit(asked, self.first_height));
+        let vote_from = self
+            .vote_from
+            .take_if(|_| may_ask && self.guard.floor.is_some());
+        if vote_from.is_some_and(|height| self.guard.vote_from(height)) {
+            admitted = Some(self.guard.admit(asked, self.first_height));
+        }
         if let Some(floor) = self.guard.floor.filter(|_| is_new) {
             tracing::info!("the guard is new, so the signer signs from height {floor} on");
         }

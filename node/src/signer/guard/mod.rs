@@ -53,6 +53,16 @@ impl Guard {
         true
     }
 
+    /// Takes the operator's word that the key has signed nothing else from `height` on. Returns false
+    /// if the chain was already past it when the guard began: the word was about an earlier guard.
+    pub fn vote_from(&mut self, height: Height) -> bool {
+        let is_current = (self.floor).is_some_and(|floor| floor <= height.after(UNKNOWN_HEIGHTS));
+        if is_current {
+            self.floor = Some(height);
+        }
+        is_current
+    }
+
     /// Records and returns what to sign for the active node. `first` is the chain's first height.
     pub fn admit(&mut self, asked: Signable, first: Height) -> Option<Signable> {
         match asked {

@@ -102,6 +102,17 @@ fn a_new_guard_sits_out_three_heights_unless_the_chain_is_new() {
 }
 
 #[test]
+fn a_forgotten_vote_from_does_not_apply_to_a_later_guard() {
+    let prevote = |height| vote(height, 0, VoteKind::Prevote, None);
+    for (asked, is_signed) in [(100, true), (5000, false)] {
+        let mut guard = Guard::default();
+        assert_eq!(sign(&mut guard, prevote(asked), None), None);
+        assert_eq!(guard.vote_from(Height(100)), is_signed);
+        assert_eq!(sign(&mut guard, prevote(asked), None).is_some(), is_signed);
+    }
+}
+
+#[test]
 fn the_file_keeps_a_full_guard_and_damage_never_goes_unnoticed() {
     let (dir, chain, mut guard) = (tempfile::tempdir().unwrap(), ChainId([3; 32]), known());
     let open = || GuardFile::open(dir.path(), chain).unwrap();
