@@ -177,7 +177,8 @@ class Sentries(unittest.TestCase):
             if route != "v1/peers":
                 self.assertNotIn(address, text)
                 self.assertNotIn(f":{self.ports['paris'] + 1}", text)
-        self.assertIn(b"address of the validator paris", program.execute("invite --dir paris").stderr)
+        self.assertEqual(program("invite --dir paris", 1)["error"]["code"], "hidden_validator")
+        program("invite --dir paris --force")
         self.assertEqual(program.execute("invite --dir paris-sentry").stderr, b"")
 
         stop(processes["paris-sentry"])

@@ -149,4 +149,4 @@ class Operator:
         return sorted(hosts, key=lambda one: (one in self.signed_up_to, one.port not in node.dials))
 
     def _invitation(self, host: Node) -> Any:
-        return command(self.world.program, "invite", "--dir", host.folder)[1].get("invitation")
+        return command(self.world.program, "invite", "--force", "--dir", host.folder)[1].get("invitation")

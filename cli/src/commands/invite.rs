@@ -6,6 +6,7 @@ use crate::{
     setup::invitation_line,
     testnet::create::now,
 };
+use clap::Args;
 use client::{Client, api, light_block, paths};
 use ledger::{
     keys::PublicKey,
@@ -18,7 +19,14 @@ use serde_json::json;
 /// One that answers is enough, and each makes the line longer.
 const PEERS_MAX: usize = 4;
 
-pub fn run(context: &Context) -> Result {
+#[derive(Debug, Args)]
+pub struct InviteArgs {
+    /// Print the invitation although it reveals the address of a validator behind a sentry
+    #[arg(long)]
+    force: bool,
+}
+
+pub fn run(context: &Context, args: &InviteArgs) -> Result {
     let mut selection = context.selection()?;
     // The invitation vouches for a block, so no other host may choose it.
     selection.nodes.retain(|node| node.member().is_some());
@@ -42,7 +50,7 @@ pub fn run(context: &Context) -> Result {
         block: block.header.hash(),
         validators: block.header.validators,
         time,
-        peers: peers(context, &client, &own)?,
+        peers: peers(context, args, &client, &own)?,
     };
     let line = invitation_line::encode(&invitation);
     let document = json!({
@@ -74,6 +82,7 @@ fn block_to_trust(client: &Client, status: &api::Status) -> Result<(LightBlock, 
 /// that it is connected to.
 fn peers(
     context: &Context,
+    args: &InviteArgs,
     client: &Client,
     own: &api::StatusDocument,
 ) -> Result<Vec<(PublicKey, Vec<String>)>> {
@@ -89,11 +98,11 @@ fn peers(
     let is_hidden = config.as_ref().is_some_and(|config| !config.p2p.discovery);
     let mut validators = listed.nodes.iter().filter(|node| node.validator.is_some());
     let is_alone = validators.all(|node| !node.connected || node.node_key == own.node_key());
-    if own.status.validator && is_hidden && is_alone {
-        context.out.note(&format!(
-            "warning: this invitation contains the address of the validator {}. If it is behind a sentry, run `tintype invite` for the sentry instead",
-            client.name()
-        ));
+    if own.status.validator && is_hidden && is_alone && !args.force {
+        let name = client.name();
+        let message = format!("the invitation would reveal the address of the validator {name}");
+        return Err(Failure::failed("hidden_validator", message)
+            .help("run `tintype invite` for its sentry, or pass --force to invite a sentry"));
     }
     let advertised = config
         .map(|config| config.p2p.advertise)

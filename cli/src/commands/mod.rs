@@ -283,7 +283,7 @@ For a new chain, create genesis.json with `tintype genesis` and copy it to every
     #[command(after_help = "\
 Example:
   tintype invite --dir /var/lib/tintype      # then, on the new host: tintype join LINE")]
-    Invite,
+    Invite(invite::InviteArgs),
     /// Create a node from an invitation, and sync it. On a private chain, wait for the validators' approval
     #[command(after_help = "\
 Example:
@@ -403,7 +403,7 @@ pub fn run(context: &Context, command: Command, program: fn() -> clap::Command) 
         Command::Bench(args) => bench::run(context, &args),
         Command::Demo(args) => demo::run(context, args),
         Command::Init(args) => init::run(context, &args),
-        Command::Invite => invite::run(context),
+        Command::Invite(args) => invite::run(context, &args),
         Command::Join(args) => join::run(context, &args),
         Command::Genesis(args) => genesis::run(context, &args),
         Command::Node(args) => node::run(context, &args),
