@@ -231,7 +231,7 @@ impl Signer {
         let may_ask = is_own && self.guard.holder == Some(node);
         let before = self.guard.height;
         let is_new = self.guard.floor.is_none();
-        let mut admitted = may_ask.then(|| self.guard.admit(asked, self.first_height));
+        let mut admitted = may_ask.then(|| self.guard.admit(asked.clone(), self.first_height));
         let vote_from = self
             .vote_from
             .take_if(|_| may_ask && self.guard.floor.is_some());
