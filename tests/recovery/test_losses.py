@@ -72,6 +72,13 @@ class LostLogs(Scene):
         remove(self.copy("a", "bare"), ("ledger", "wal", *SIGNS))
         self.assert_refuses_loss("restore bare --dry-run")
 
+    def test_a_fork_follows_the_same_rule(self):
+        remove(self.copy("a", "forked"), ("ledger", "wal", *SIGNS))
+        self.addCleanup(self.program.run, "testnet down --dir fork")
+        options = "--fork forked --dir fork --validators 1"
+        self.assert_fails(f"testnet --detach {options}", 4, "incomplete")
+        self.program.start_testnet(f"{options} --allow-incomplete")
+
     def test_removed_votes_beside_intact_blocks_are_a_gap_but_no_loss(self):
         empty(self.copy("a", "wiped"), ["wal"])
         self.assert_warns_incomplete("restore wiped --dry-run")
