@@ -75,9 +75,9 @@ class LostLogs(Scene):
     def test_a_fork_follows_the_same_rule(self):
         remove(self.copy("a", "forked"), ("ledger", "wal", *SIGNS))
         self.addCleanup(self.program.run, "testnet down --dir fork")
-        options = "--fork forked --dir fork --validators 1"
-        self.assert_fails(f"testnet --detach {options}", 4, "incomplete")
-        self.program.start_testnet(f"{options} --allow-incomplete")
+        line = f"testnet --detach --fork forked --dir fork --validators 1 --base-port {self.program.reserve_ports()}"
+        self.assert_fails(line, 4, "incomplete")
+        self.program(f"{line} --allow-incomplete")
 
     def test_removed_votes_beside_intact_blocks_are_a_gap_but_no_loss(self):
         empty(self.copy("a", "wiped"), ["wal"])

@@ -13,7 +13,7 @@ from certified import records_of
 from harness.faults import full_disk
 from harness.scene import flip_bits
 from layouts import create_sentries
-from nodes import Layout, Network, Node, succeed
+from nodes import Layout, Network, Node, command, succeed
 from operating import forget_accepted, heal_all
 from promises import Promise, expect
 from remedies import Operator
@@ -61,6 +61,9 @@ def restore_as_advised(world: World, commands: dict[Node, str]) -> Any:
         words = re.sub(r"\$SOURCES|\$\{SOURCES:\?}", " ".join(others), line.split(" && ")[-1]).split()[1:]
         ports = ["--base-port", program.reserve_ports()] if old.is_testnet else []
         folder = Path(words[words.index("--dir") + 1])
+        # A lost disk can hide a final block. The error names the option, and the model checks what is kept.
+        refusal = command(program, *words, "--dry-run")[1].get("error", {})
+        words += ["--allow-incomplete"] * (refusal.get("code") == "incomplete")
         reports[folder] = report = succeed(program, *words, *ports, promise=Promise.REMEDY)
     expect(len({one["chain_id"] for one in reports.values()}) == 1, Promise.REMEDY, "the chain ids differ")
     if old.is_testnet:
