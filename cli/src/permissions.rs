@@ -24,7 +24,7 @@ use std::{
 };
 
 /// What releases up to 0.1.7 have left open in a node's folder, besides what they have set aside.
-const NODE_DATA: [&str; 20] = [
+const NODE_DATA: [&str; 21] = [
     "ledger",
     "wal",
     "snapshots",
@@ -37,6 +37,7 @@ const NODE_DATA: [&str; 20] = [
     REPORT_FILE,
     "accepted",
     "pictured",
+    "sending",
     "evidence",
     "validators",
     "nodes.json",
@@ -116,7 +117,7 @@ fn testnet_data(dir: &Path) -> Vec<PathBuf> {
     let mut data = Vec::from_iter(nodes.flat_map(|node| node_data(&node)));
     if !data.is_empty() && Testnet::open(dir).is_ok() {
         data.extend(entries(dir, |name| {
-            [SAVED, ORIGINALS, REPORT_FILE].contains(&name)
+            [SAVED, ORIGINALS, REPORT_FILE, "sending"].contains(&name)
         }));
     }
     data

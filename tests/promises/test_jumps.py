@@ -196,15 +196,18 @@ class Gap(Line):
         eventually("the notice is gone", lambda: not self.program.status("end")["notices"])
 
     def test_a_resync_takes_the_blocks_that_no_peer_has_from_its_old_log(self):
+        self.limit("a", "keep_blocks = 200", snapshots=1000)
+        self.program.configure("relay", 'mode = "auto"', 'mode = "blocks"')
+        self.net.start("a", "relay")
+        self.net.snapshot_from("relay", 40)
+        self.net.stop("a", "relay")
+        min((self.program.folder / "a/ledger").glob("*.log")).unlink()
         self.net.start("a")
-        payment = self.net.sign("alice", PAY)
-        self.net.snapshot_from("a", self.net.commit("a", payment) + 15)
-        self.net.stop("a")
-        self.start("a", "--resync")
-        self.program("status --backfilled --wait 100 --dir a")
-        self.assertEqual(self.net.get("a", f"transactions/{payment.id}")["status"], "committed")
-        self.assertEqual(self.program("verify ledger --dir a")["from"], 1)
-        self.assertTrue([*self.program.folder.glob("a/ledger.set-aside-*/*.log")])
+        self.assertGreater(self.earliest("a"), 1)
+        self.start("relay", "--resync")
+        self.program("status --backfilled --wait 100 --dir relay")
+        self.assertEqual(self.program("verify ledger --dir relay")["from"], 1)
+        self.assertTrue([*self.program.folder.glob("relay/ledger.set-aside-*/*.log")])
 
     def test_a_resync_without_backfill_does_not_bring_the_old_blocks_back(self):
         self.jump("--resync --no-backfill")

@@ -8,6 +8,7 @@ from harness.scene import Backup, Scene
 
 # What a node's folder may show to others: it says nothing about accounts or payments.
 SETTINGS = {"tintype.toml", "signer", "testnet.json", "accounts.json", "newest-block.json", "volumes.json"}
+SETTINGS |= {"process.lock", "launcher.lock"}
 
 
 def readable_by_others(folder):
@@ -68,7 +69,8 @@ class Permissions(Scene):
         mirror = self.copy_chain()
         program("snapshot export latest data/state.tintype")
         program("testnet save first")
-        self.assertEqual(exposed(), {"notes.txt", "genesis.json"})
+        self.assertEqual(exposed(), {"notes.txt"})
+        self.assertEqual(self.mode("testnet/genesis.json"), 0o644)
         self.assertEqual([self.mode(f"data/{name}") for name in ("ledger.sqlite-wal", "backup")], [0o640, 0o750])
 
         # The side files of a killed mirror stay.
