@@ -16,6 +16,8 @@ MASKS = (
     (r"\s+", " "),
     # The status table shows one moment, in which a slow node may be behind or silent.
     (r"^(\w+) .* http://[\d.:]+ .*", r"\1 STATUS"),
+    # It has this column only while a backfill is unfinished.
+    (r" EARLIEST", ""),
     (r"^fault tolerance: .*|.* \(height [\d,]+, \d+ s old\)$", ""),
     (r"^(certified at .* by) .*", r"\1 NODES"),
     (r"; \d+ of \d+ nodes agree.*", ""),
