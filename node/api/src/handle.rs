@@ -393,10 +393,21 @@ pub fn light_block_of(node: &dyn NodeView, name: &BlockName) -> Result<LightBloc
         Err(why) => return Err(why),
     };
     let header = &certified.header;
-    let validators = node.validator_set(&header.validators);
-    let unknown = || ReadError::Unknown(format!("the validator set of height {}", header.height));
-    let validators = validators.ok_or_else(unknown)?;
-    Ok(LightBlock::new(certified, validators))
+    if let Some(validators) = node.validator_set(&header.validators) {
+        return Ok(LightBlock::new(certified, validators));
+    }
+    // Backfilled blocks come without their validator sets. Clients must still find the kept headers
+    // that lead past them, as they did before the backfill.
+    match chain.kept_header(header.height)? {
+        Some(kept) if kept.header == *header => Ok(kept),
+        Some(kept) if kept.header.height > header.height => Err(ReadError::Pruned {
+            earliest: kept.header.height,
+        }),
+        _ => Err(ReadError::Unknown(format!(
+            "the validator set of height {}",
+            header.height
+        ))),
+    }
 }
 
 /// The light block of `height`. If that is pruned, the next one that the node has.
