@@ -14,14 +14,11 @@ use recovery::{
 pub fn fork_plan(
     from: &str,
     allows_impersonation: bool,
+    options: &RecoveryOptions,
     workspace: &mut Workspace,
 ) -> Result<SuccessorPlan> {
     Ok(SuccessorPlan {
-        recovery: recover(
-            &[from.to_owned()],
-            &RecoveryOptions::default(),
-            Some(workspace),
-        )?,
+        recovery: recover(&[from.to_owned()], options, Some(workspace))?,
         validator_keys: Vec::new(),
         funds_accounts: true,
         allows_impersonation,

@@ -1,7 +1,7 @@
 //! `tintype testnet [up]`: creates the testnet if needed, starts all nodes, and shows their status.
 
 use crate::{
-    archives::download::NamedArchive,
+    archives::{completeness::CompletenessArgs, download::NamedArchive},
     failure::{Exit, Failure, Result},
     nodes::{
         context::Context,
@@ -32,7 +32,7 @@ use crate::{
 use clap::Args;
 use ledger::genesis::Generated;
 use node::{config::is_origin, platform::BROWSER_OPENER};
-use recovery::{replaced, undone::Undone};
+use recovery::{RecoveryOptions, replaced, undone::Undone};
 use serde::Serialize;
 use std::{
     path::PathBuf,
@@ -91,6 +91,9 @@ pub struct UpArgs {
     /// With --fork: let `tx` send as any account, such as `tx transfer ADDRESS bob 5`, without its key
     #[arg(long, requires = "fork")]
     pub impersonate: bool,
+    /// With --fork: continue although the source is missing committed blocks
+    #[arg(long, requires = "fork")]
+    pub allow_incomplete: bool,
     /// Let web pages of this origin use the nodes, such as http://localhost:3000; `*` allows all pages (repeatable)
     #[arg(long, value_name = "ORIGIN", value_parser = parse_origin)]
     pub allow_origin: Vec<String>,
@@ -167,7 +170,7 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
         create::needs_creation(&testnet, &plan)?;
     }
     let lock = acquire_lock(context, &testnet, args)?;
-    let fork = |from| create_fork(context, &testnet, &plan, from, args.impersonate);
+    let fork = |from| create_fork(context, &testnet, &plan, from, args);
     let undone = args.fork.as_deref().map(fork).transpose()?;
     let is_new = undone.is_some() || create::ensure_with(&testnet, &plan, &listed)?;
     let new_base = args.base_port.filter(|_| !is_new);
@@ -278,13 +281,26 @@ fn create_fork(
     testnet: &Testnet,
     plan: &Plan,
     from: &str,
-    allows_impersonation: bool,
+    args: &UpArgs,
 ) -> Result<Undone> {
     let mut is_verified = false;
     let fork = create_successor(testnet, plan, |workspace| {
         let archive = NamedArchive::for_new_network(context, from)?;
         is_verified = archive.origin().is_some();
-        fork_plan(&archive.location, allows_impersonation, workspace)
+        let options = RecoveryOptions {
+            allows_incomplete: args.allow_incomplete,
+            ..RecoveryOptions::default()
+        };
+        let fork = fork_plan(&archive.location, args.impersonate, &options, workspace)?;
+        let found = &fork.recovery.completeness;
+        if !found.losses().is_empty() {
+            let completeness = CompletenessArgs {
+                allow_incomplete: args.allow_incomplete,
+                require_complete: false,
+            };
+            completeness.check(context, found)?;
+        }
+        Ok(fork)
     })?;
     let origin = fork_origin_text(&fork.recovery, is_verified);
     context.out.note(&origin);
