@@ -2,9 +2,8 @@
 
 use crate::{
     archives::{S3_HELP, completeness::CompletenessArgs, trust::TrustArgs},
-    commands::verify::strictness::StrictArgs,
     failure::{Exit, Failure, Result},
-    nodes::{KnownNode, context::Context},
+    nodes::{KnownNode, context::Context, strictness::StrictArgs},
     output::table::{fields, grouped},
     testnet::create::now,
 };

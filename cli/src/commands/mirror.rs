@@ -2,10 +2,14 @@
 
 use crate::{
     archives::trust::TrustArgs,
-    commands::verify::strictness::{StrictArgs, unchecked},
     failure::{Exit, Failure, Result},
     names::Names,
-    nodes::{KnownNode, REMOTE_TIMEOUT, ask_all, context::Context, pinning::pinned_genesis},
+    nodes::{
+        KnownNode, REMOTE_TIMEOUT, ask_all,
+        context::Context,
+        pinning::pinned_genesis,
+        strictness::{StrictArgs, unchecked},
+    },
     output::table::{fields, grouped, table},
     testnet::{Testnet, create::now},
 };

@@ -311,7 +311,7 @@ Examples:
 Examples:
   tintype doctor                             # check the testnet
   tintype doctor --dir /var/lib/tintype      # check a node")]
-    Doctor(verify::strictness::StrictArgs),
+    Doctor(crate::nodes::strictness::StrictArgs),
     /// Generate a shell completion script
     #[command(after_help = "\
 Examples:

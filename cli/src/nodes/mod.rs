@@ -32,6 +32,7 @@ pub mod saved_proof;
 pub mod sender;
 pub(crate) mod snapshot_wait;
 pub mod status;
+pub mod strictness;
 #[cfg(test)]
 mod tests;
 pub(crate) mod token_advice;

@@ -6,7 +6,6 @@ mod causes;
 mod peers;
 
 use crate::{
-    commands::verify::strictness::{StrictArgs, unchecked},
     failure::{Failure, Result},
     nodes::{
         agreement::{NodeVerdict, RootVerdict, UnknownReason, text},
@@ -16,6 +15,7 @@ use crate::{
         remedies::{self, Advice},
         remotes,
         status::{NodeStatus, Poller, State},
+        strictness::{StrictArgs, unchecked},
         view::{fault_text, has_diverged_validator, tolerance_verdict},
     },
     output::table::{table, visible},

@@ -2,10 +2,9 @@
 
 use crate::{
     archives::{completeness::CompletenessArgs, download::NamedArchive, trust::TrustArgs},
-    commands::verify::strictness::StrictArgs,
     failure::{Exit, Failure, Result},
     names::Names,
-    nodes::context::Context,
+    nodes::{context::Context, strictness::StrictArgs},
     output::table::{fields, grouped},
 };
 use ledger::{hash::Address, state::State, units::Height};

@@ -8,7 +8,6 @@ mod shown;
 
 use crate::{
     archives::{completeness::CompletenessArgs, name::SnapshotName, trust::TrustArgs},
-    commands::verify::strictness::StrictArgs,
     failure::Result,
     files::write_output,
     names::{Names, short_address},
@@ -16,6 +15,7 @@ use crate::{
         context::Context,
         reading::{ReadArgs, Reading},
         saved_proof::add_trust_path,
+        strictness::StrictArgs,
     },
 };
 use clap::{Args, Subcommand};

@@ -1,12 +1,12 @@
 //! `tintype verify ledger`: audits the block log in a node's folder, see [`::node::audit`].
 
-use super::strictness::{StrictArgs, unchecked};
 use crate::{
     failure::{Exit, Failure, Result},
     nodes::{
         chain_of,
         context::Context,
         remedies::{NodePlace, quoted_path},
+        strictness::{StrictArgs, unchecked},
     },
     output::table::{fields, or_dash},
 };

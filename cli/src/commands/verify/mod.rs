@@ -4,12 +4,13 @@ mod answer;
 mod block_log;
 mod chain;
 mod roots;
-pub mod strictness;
 
-use crate::{failure::Result, nodes::context::Context};
+use crate::{
+    failure::Result,
+    nodes::{context::Context, strictness::StrictArgs},
+};
 use clap::Subcommand;
 use ledger::{light::Checkpoint, units::Height};
-use strictness::StrictArgs;
 
 #[derive(Debug, Subcommand)]
 pub enum VerifyCommand {

@@ -12,11 +12,15 @@ mod node_words;
 mod state;
 mod transaction;
 
-use super::strictness::{StrictArgs, unchecked};
 use crate::{
     failure::{Failure, Result},
     names::Names,
-    nodes::{agreement::text, context::Context, saved_proof::SAVED_PROOF_BYTES_MAX},
+    nodes::{
+        agreement::text,
+        context::Context,
+        saved_proof::SAVED_PROOF_BYTES_MAX,
+        strictness::{StrictArgs, unchecked},
+    },
     output::table::{fields, grouped},
     testnet::Testnet,
     text::operation::describe,

@@ -4,10 +4,14 @@
 //! is asked for the last block. If one of them has a different block that is certified, too, the chain has forked, and both blocks are
 //! reported.
 
-use super::strictness::{StrictArgs, unchecked};
 use crate::{
     failure::{Exit, Failure, Result},
-    nodes::{KnownNode, Selection, agreement::text::reasons, context::Context},
+    nodes::{
+        KnownNode, Selection,
+        agreement::text::reasons,
+        context::Context,
+        strictness::{StrictArgs, unchecked},
+    },
     output::table::{fields, grouped, or_dash, table},
     testnet::{Testnet, create::now},
 };

@@ -3,7 +3,6 @@
 mod report;
 mod unproven;
 
-use super::strictness::{StrictArgs, unchecked};
 use crate::{
     failure::{Exit, Failure, Result},
     governance::changes::validator_names,
@@ -15,6 +14,7 @@ use crate::{
         pinning::pinned_genesis,
         proofs::proof_checker,
         roots::{Roots, compare_nodes},
+        strictness::{StrictArgs, unchecked},
     },
     output::table::visible,
 };

@@ -1,7 +1,6 @@
 //! Names the nodes that are not known to have a certified root, and says how to get the evidence.
 
 use crate::{
-    commands::verify::strictness::unchecked,
     failure::Failure,
     names::{DEFAULT_SENDER, Names},
     nodes::{
@@ -10,6 +9,7 @@ use crate::{
         context::Context,
         local_nodes,
         roots::Roots,
+        strictness::unchecked,
     },
     testnet::{
         create::FAUCET,

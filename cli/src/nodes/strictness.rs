@@ -1,9 +1,7 @@
 //! The rule of all commands that verify: exit code 0 means that everything was checked.
 
-use crate::{
-    failure::{Exit, Failure, Result},
-    nodes::context::Context,
-};
+use super::context::Context;
+use crate::failure::{Exit, Failure, Result};
 use clap::Args;
 use recovery::{replay::Recovery, trust::Trust};
 use serde_json::json;
