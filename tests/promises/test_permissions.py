@@ -69,7 +69,7 @@ class Permissions(Scene):
         mirror = self.copy_chain()
         program("snapshot export latest data/state.tintype")
         program("testnet save first")
-        self.assertEqual(exposed(), {"notes.txt"})
+        self.assertEqual(exposed(), {"notes.txt", "genesis.json"})
         self.assertEqual(self.mode("testnet/genesis.json"), 0o644)
         self.assertEqual([self.mode(f"data/{name}") for name in ("ledger.sqlite-wal", "backup")], [0o640, 0o750])
 

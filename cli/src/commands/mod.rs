@@ -78,7 +78,7 @@ Examples:
   tintype testnet --fresh --entries 1000000
   tintype testnet status --watch
   tintype testnet add --validator
-  tintype testnet add --sync snapshot --backfill
+  tintype testnet add --sync snapshot
   tintype testnet --fork http://192.0.2.7:26001 --dir fork
   tintype testnet save before
   tintype testnet load before
