@@ -118,6 +118,7 @@ class Tokens(Scene):
             program("token list")["tokens"],
         )
         self.assertEqual(request(f"{self.url}/metrics")[0], 401)
+        (program.folder / "elsewhere").mkdir()
         self.assertEqual(
             program(f"query account bob --node {self.url} --dir elsewhere", 3)["error"]["code"],
             "unauthorized",

@@ -6,7 +6,7 @@ import socket
 import tomllib
 import unittest
 
-from harness.program import binary, eventually, fetch, sandbox
+from harness.program import binary, eventually, sandbox
 
 
 class TestnetWithSentries(unittest.TestCase):
@@ -25,7 +25,7 @@ class TestnetWithSentries(unittest.TestCase):
         names = {program.status(f"{folder}/{name}")["public_key"]: name for name in expected}
 
         def peers(name):
-            return {names[one["public_key"]] for one in fetch(f"{program.url(f'{folder}/{name}')}/v1/peers")["peers"]}
+            return {names[one["public_key"]] for one in program.get(f"{folder}/{name}", "v1/peers")["peers"]}
 
         eventually("all links are up", lambda: all(peers(name) >= expected[name] for name in expected))
         self.assertEqual({name: peers(name) for name in expected}, expected)

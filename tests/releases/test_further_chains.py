@@ -8,6 +8,7 @@ import urllib.error
 import urllib.request
 import zlib
 from contextlib import closing
+from functools import partial
 from pathlib import Path
 
 from further_chains import (
@@ -33,7 +34,7 @@ from further_chains import (
     start_private,
 )
 from harness.fixtures import PORT
-from harness.program import HTTP, TIMEOUT_SECONDS, eventually, fetch, request
+from harness.program import HTTP, TIMEOUT_SECONDS, eventually, request
 from test_data import ALICE, Recorded, for_each_release
 
 INVITATION_PREFIX = "ttjoin1"
@@ -72,14 +73,14 @@ def status_code(url, token=None, body=None):
 class FurtherChain(Recorded):
     def protocol_at(self, height, node="testnet/node0"):
         self.program.reach(node, height)
-        return fetch(f"{self.program.url(node)}/v1/light/{height}")["header"]["protocol_version"]
+        return self.program.get(node, f"v1/light/{height}")["header"]["protocol_version"]
 
     def upgrade(self, node="testnet/node0", approvals=("",)):
         """Switches to the newest protocol, with one `tx upgrade` for each of these options."""
         program, newest = self.program, self.program.newest_protocol()
-        url = f"{program.url(node)}/v1/upgrade"
-        if fetch(url)["protocol"] < newest:
-            eventually("all validators connect", lambda: all(v["supports"] for v in fetch(url)["validators"]))
+        versions = partial(program.get, node, "v1/upgrade")
+        if versions()["protocol"] < newest:
+            eventually("all validators connect", lambda: all(v["supports"] for v in versions()["validators"]))
             for options in approvals:
                 program(f"tx upgrade {options}")
         eventually("it has switched", lambda: self.protocol_at(program.status(node)["height"], node) == newest)
@@ -238,7 +239,7 @@ class Joined(FurtherChain):
         # Without peers, the member can know the validator's name only from its own files.
         program.start_node(MEMBER)
         program.reach(MEMBER, expected["height"])
-        self.assertIn("node0", [node["name"] for node in fetch(f"{program.url(MEMBER)}/v1/nodes")["nodes"]])
+        self.assertIn("node0", [node["name"] for node in program.get(MEMBER, "v1/nodes")["nodes"]])
         for node in (SYNCING, WAITING):
             self.assertEqual(program(f"node --dir {node}", 1)["error"]["code"], "not_joined")
         program("testnet --detach")

@@ -7,7 +7,7 @@ from contextlib import ExitStack
 import lies
 from harness.proxy import proxy
 from liar import HONEST, Liar
-from nodes import add_remote
+from nodes import APP_TOKEN
 from operating import heal_all
 from orders import Order, Verdict
 from promises import Promise, expect
@@ -43,8 +43,8 @@ def new_user(world: World, urls: list[str], cleanup: ExitStack) -> User:
     folder = world.new_folder("desk")
     folder.mkdir()
     shutil.copy(world.net.genesis_file, folder)
-    for number, url in enumerate(urls):
-        add_remote(world.program, f"node{number}", url, folder)
+    # `remote add` would refuse a node and its proxy as the same remote.
+    world.program.write(f"{folder.name}/credentials.json", {url: {"token": APP_TOKEN} for url in urls})
     user = user_of(world.random.choice((*LIBRARIES, "commands")), world.net, folder, urls)
     if isinstance(user, Library):
         cleanup.callback(user.close)

@@ -116,7 +116,7 @@ impl Store {
         }
         self.check_names(whole)?;
         for (file, records) in patches.into_values() {
-            self.check_framing(&file, records)?;
+            self.check_framing(&file, &records)?;
         }
         let manifests = self.manifests();
         manifests.iter().try_for_each(|m| self.check_manifest(m))
@@ -138,7 +138,7 @@ impl Store {
     }
 
     /// The open file stays readable after it was deleted, so this opens it again.
-    fn check_framing(&self, file: &Arc<PatchFile>, records: Vec<Record>) -> Result<()> {
+    fn check_framing(&self, file: &Arc<PatchFile>, records: &[Record]) -> Result<()> {
         let found: HashSet<Record> = match PatchFile::open(file.path(), file.name, false) {
             Ok((_, found)) => found.into_iter().collect(),
             Err(StoreError::Io { source, .. }) if source.kind() == ErrorKind::NotFound => {
