@@ -22,6 +22,7 @@ pub mod accounts;
 pub mod blocks;
 pub mod copy;
 pub mod create;
+pub mod explorer_link;
 pub(crate) mod fork;
 pub mod launch;
 pub mod layout;
@@ -32,7 +33,7 @@ pub mod process;
 pub mod readiness;
 pub(crate) mod removal;
 pub mod saved;
-pub mod tokens;
+mod tokens;
 pub mod twin;
 
 use crate::failure::{Exit, Failure, Result};

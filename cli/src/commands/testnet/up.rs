@@ -20,13 +20,12 @@ use crate::{
     testnet::{
         Member, Testnet,
         create::{self, KeepArgs, MemoryArgs, Plan, create_successor},
+        explorer_link::ExplorerLink,
         fork::{fork_origin_text, fork_plan},
         launch,
         layout::Layout,
         lock::{LauncherLock, TestnetLock, lock_testnet_unless},
-        network_config, ports, process,
-        tokens::ExplorerLink,
-        twin,
+        network_config, ports, process, twin,
     },
 };
 use clap::Args;
