@@ -75,8 +75,15 @@ pub(super) fn run(context: &Context, args: &RemoveArgs) -> Result {
             .and_then(|sentry| find(&testnet, &state, sentry).ok()),
     );
     if !args.force {
-        refuse_loss_of_key(&testnet, &leaving[0])?;
-        blocks::refuse_loss(&testnet, &names, Loss::Folder)?;
+        let of_key = refuse_loss_of_key(&testnet, &leaving[0]);
+        match (blocks::refuse_loss(&testnet, &names, Loss::Folder), of_key) {
+            // `--force` accepts both losses, so the user must learn of both.
+            (Err(mut both), Err(of_key)) => {
+                both.message = format!("{}; and {}", both.message, of_key.message);
+                return Err(both);
+            }
+            (of_blocks, of_key) => of_blocks.and(of_key)?,
+        }
     }
 
     let mut was_validator = false;
