@@ -48,10 +48,10 @@ pub fn with_token_help(failure: Failure, remote: &Client) -> Failure {
 }
 
 impl Advice {
-    /// For a node that refuses plain HTTP. `help` is that of its error.
+    /// For a node that refuses plain HTTP, or whose certificate is not accepted. `help` is that of its error.
     pub(super) fn use_tls(name: &str, help: &str) -> Self {
         let mut remedy = Remedy::from(RemedyKind::FixFiles);
-        remedy.action = format!("The node runs, but accepts only TLS: {help}");
+        remedy.action = format!("The node answers, but only over trusted TLS: {help}");
         Self {
             remedy,
             node: name.to_owned(),

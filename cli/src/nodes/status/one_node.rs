@@ -228,7 +228,10 @@ impl NodeStatus {
             self.remedies = vec![Advice::new_token(known, &self.name, dir)];
             return;
         }
-        if let Some(failure) = self.failure.as_ref().filter(|f| f.code == "tls_required") {
+        let is_about_tls = |failure: &&Failure| {
+            ["tls_required", client::BAD_CERTIFICATE_CODE].contains(&&*failure.code)
+        };
+        if let Some(failure) = self.failure.as_ref().filter(is_about_tls) {
             self.remedies = vec![Advice::use_tls(&self.name, &failure.help)];
             return;
         }
