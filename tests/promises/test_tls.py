@@ -51,6 +51,15 @@ class Tls(unittest.TestCase):
         for path in ("v1/status", "", "metrics"):
             status, body = rome.get(f"http://paris:26001/{path}", token)
             self.assertEqual((status, json.loads(body)["error"]["code"]), (403, "tls_required"))
+        # A restore elsewhere must notice the running chain, whether or not it trusts the certificate.
+        (rome.folder / "token").write_text(token)
+        desk = rome.program(binary())
+        desk("remote add paris https://paris:26001 --token-file token --ca-file ca.pem --dir desk")
+        desk("snapshot take --dir node --ca-file ca.pem")
+        desk("snapshot export latest archive.tintype --dir node --ca-file ca.pem")
+        for trust, why in (("", "not signed by a trusted"), ("--ca-file ca.pem", "can still commit")):
+            refused = desk(f"restore archive.tintype --genesis desk/genesis.json --dir new {trust}", 1)["error"]
+            self.assertEqual((refused["code"], why in refused["message"]), ("node_running", True), refused)
         for probe in ("health", "ready", "caught-up"):
             self.assertEqual(rome.get(f"http://paris:26001/{probe}")[0], 200)
 

@@ -99,6 +99,10 @@ class LostLogs(Scene):
         self.assert_refuses_loss(f"restore backups {self.members} --key a/key --dry-run")
         self.assert_has(self.rehearse(f"backups a {self.members} --key a/key"), complete=True)
 
+    def test_a_stopped_node_beside_the_genesis_shows_it_too(self):
+        self.assert_refuses_loss("restore backups --genesis a/genesis.json --dry-run")
+        self.assert_has(self.rehearse("backups a --genesis a/genesis.json"), complete=True)
+
     def test_a_new_folder_keeps_the_tokens_and_tls_of_the_old_node(self):
         program, old = self.program, self.copy("a", "guarded")
         settings = '[http]\nrequire_token = true\ntls_certificate = "tls/chain.pem"\ntls_key = "tls/key.pem"'

@@ -85,7 +85,7 @@ pub struct RecoveryOptions {
     /// [`completeness::Completeness`] then lists the loss.
     pub allows_incomplete: bool,
     /// Folders that are no sources, but may show that these lack committed transactions.
-    pub key_folders: Vec<PathBuf>,
+    pub other_folders: Vec<PathBuf>,
     /// Whether an archive without a picture is an error.
     pub needs_picture: bool,
     /// Whether the user wants a new chain from `restore`, which can do without a picture.

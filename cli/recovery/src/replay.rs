@@ -89,7 +89,7 @@ pub fn recover(
     walk.sources
         .judge_unreadable(tip.last.height, &tip.voters()?, wants_all, has_all_blocks);
     if wants_all {
-        walk.sources.judge_end(&tip.last, &options.key_folders);
+        walk.sources.judge_end(&tip.last, &options.other_folders);
     }
     walk.finish_past(tip.last.height)?;
     let BlockWalk {

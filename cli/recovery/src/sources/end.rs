@@ -6,9 +6,9 @@ use node_folder::config::NodeDir;
 use std::path::PathBuf;
 
 impl Sources {
-    /// `last` is the last recovered block. A backup is always a moment behind its nodes, so the
-    /// folder of a key counts only if its later blocks contain a user's transaction.
-    pub(crate) fn judge_end(&mut self, last: &Predecessor, key_folders: &[PathBuf]) {
+    /// `last` is the last recovered block. A backup is always a moment behind its nodes, so
+    /// another folder counts only if its later blocks contain a user's transaction.
+    pub(crate) fn judge_end(&mut self, last: &Predecessor, other_folders: &[PathBuf]) {
         if !self.follows_chain || self.reached > last.height {
             return;
         }
@@ -20,7 +20,7 @@ impl Sources {
                 last.height
             ));
         }
-        for folder in key_folders {
+        for folder in other_folders {
             if let Some(height) = first_transaction_after(&NodeDir::new(folder), last) {
                 self.completeness.holes.push(format!(
                     "the sources end at height {}, but {} has later transactions from block {height} on",

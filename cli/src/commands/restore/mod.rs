@@ -76,6 +76,9 @@ pub struct RestoreArgs {
     /// Verify everything and show what would happen, without creating anything. The old nodes may run
     #[arg(long)]
     pub dry_run: bool,
+    /// Restore although a running node cannot be asked over TLS whether it follows the old chain
+    #[arg(long)]
+    pub force: bool,
     #[command(flatten)]
     pub trust: TrustArgs,
     #[command(flatten)]
@@ -196,7 +199,7 @@ impl RestoreArgs {
             past: self.past.clone(),
             drops_waiting,
             allows_incomplete: self.completeness.allow_incomplete,
-            key_folders: self.key_folders(),
+            other_folders: old_nodes::folders_to_compare(context, self),
             needs_picture: !drops_waiting && self.from.len() == 1,
             ..self.trust.for_recovery(context)?
         };

@@ -7,12 +7,13 @@ use super::RestoreArgs;
 use crate::{
     failure::{Failure, Result},
     nodes::{
-        KnownNode, REMOTE_TIMEOUT, Selection, ask_all, context::Context, local_nodes,
+        KnownNode, REMOTE_TIMEOUT, Selection, ask_all, context::Context, credentials, local_nodes,
         remedies::quoted_path,
     },
+    output::table::visible,
     testnet::DEFAULT_DIR,
 };
-use client::{Client, api::StatusDocument, paths};
+use client::{BAD_CERTIFICATE_CODE, Client, api::StatusDocument, paths};
 use ledger::{hash::ChainId, units::Power};
 use node::config::{NodeDir, wait_for_ending_processes};
 use recovery::{replay::Recovery, trust::read_genesis};
@@ -35,10 +36,9 @@ pub fn refuse_running_sources(args: &RestoreArgs) -> Result {
 /// Checks all nodes that the sources, the keys, the genesis and the default folder lead to.
 pub fn refuse_running_chain(context: &Context, args: &RestoreArgs, old: &Recovery) -> Result {
     let chain = old.last.chain_id;
-    let folders = folders_of_chain(context, args, chain);
-    let local = folders.iter().flat_map(|dir| local_nodes(dir)).flatten();
-    let local = local.filter_map(|node| Some(node.member()?.dir.clone()));
-    let local = local.filter(|dir| is_of_chain(dir.path(), chain));
+    let mut folders = nearby_folders(context, args);
+    folders.retain(|folder| is_of_chain(folder, chain));
+    let local = nodes_of(&folders).filter(|dir| is_of_chain(dir.path(), chain));
     // These may have lost their genesis or their settings.
     let named = args.key_folders().into_iter().chain([context.dir.clone()]);
     let named = named.map(NodeDir::new);
@@ -46,15 +46,31 @@ pub fn refuse_running_chain(context: &Context, args: &RestoreArgs, old: &Recover
     refuse_running(&Vec::from_iter(
         local.chain(named).chain(args.source_nodes()),
     ))?;
-    refuse_live_remotes(&remote_nodes(&folders), old)
+    let remotes = remote_nodes(&folders);
+    refuse_live_remotes(&remotes, old)?;
+    check_silent_remotes(context, args, &remotes)
+}
+
+/// The folders that may contain transactions which the sources are missing. A running node is left
+/// out unless its key is used, because it is always ahead of a backup that is only rehearsed.
+pub fn folders_to_compare(context: &Context, args: &RestoreArgs) -> Vec<PathBuf> {
+    let nearby = nearby_folders(context, args);
+    let stopped = nodes_of(&nearby).filter(|dir| !dir.is_running());
+    let all = stopped.map(|dir| dir.path().to_owned());
+    Vec::from_iter(BTreeSet::from_iter(all.chain(args.key_folders())))
+}
+
+fn nodes_of(folders: &BTreeSet<PathBuf>) -> impl Iterator<Item = NodeDir> {
+    let local = folders.iter().flat_map(|dir| local_nodes(dir)).flatten();
+    local.filter_map(|node| Some(node.member()?.dir.clone()))
 }
 
 fn is_of_chain(folder: &Path, chain: ChainId) -> bool {
     read_genesis(&NodeDir::new(folder).genesis_file()).is_ok_and(|genesis| genesis.chain == chain)
 }
 
-/// The folders of nodes, testnets and clients that have the old genesis.
-fn folders_of_chain(context: &Context, args: &RestoreArgs, chain: ChainId) -> BTreeSet<PathBuf> {
+/// The folders of nodes, testnets and clients that the arguments and the defaults lead to.
+fn nearby_folders(context: &Context, args: &RestoreArgs) -> BTreeSet<PathBuf> {
     let genesis = args
         .trust
         .genesis
@@ -70,8 +86,7 @@ fn folders_of_chain(context: &Context, args: &RestoreArgs, chain: ChainId) -> BT
     folders.extend(copies.filter_map(|copy| copy.started_elsewhere()));
     let folders = folders.iter().flat_map(|folder| folder.canonicalize());
     let with_testnet = |folder: PathBuf| testnet_of(&folder).into_iter().chain([folder]);
-    let all = folders.flat_map(with_testnet);
-    all.filter(|folder| is_of_chain(folder, chain)).collect()
+    folders.flat_map(with_testnet).collect()
 }
 
 fn testnet_of(node: &Path) -> Option<PathBuf> {
@@ -102,6 +117,10 @@ fn refuse_running(nodes: &[NodeDir]) -> Result {
 
 /// The remotes of these folders, and the nodes that their own nodes have found.
 fn remote_nodes(folders: &BTreeSet<PathBuf>) -> Vec<Client> {
+    for folder in folders {
+        // A remote whose token is missing is reported when it refuses the request.
+        let _ = credentials::load(folder);
+    }
     let known = folders.iter().flat_map(|dir| Selection::of(dir, &[]));
     let known = known.flat_map(|selection| [selection.nodes, selection.others].concat());
     let remote = known.filter(|node| matches!(node, KnownNode::Remote(_) | KnownNode::Found(_)));
@@ -149,4 +168,34 @@ fn refuse_live_remotes(nodes: &[Client], old: &Recovery) -> Result {
     Err(Failure::failed("node_running", message).help(format!(
         "stop all old nodes first, on every host. {REHEARSAL}"
     )))
+}
+
+/// Handles the nodes that follow a live chain, as their probe shows, but do not say which one.
+///
+/// A missing certificate authority is the operator's to add. A refused key is only reported,
+/// because a node of the new chain refuses it, too, and other hosts may have restored first.
+fn check_silent_remotes(context: &Context, args: &RestoreArgs, nodes: &[Client]) -> Result {
+    let silent = ask_all(nodes, |node| {
+        let error = node.status(REMOTE_TIMEOUT).err()?;
+        let is_about_tls = [BAD_CERTIFICATE_CODE, "tls_required"].contains(&&*error.code);
+        let probed = match is_about_tls {
+            true => Client::new(node.name(), &node.url().replacen("https://", "http://", 1)),
+            false if error.code == "unauthorized" => node.clone(),
+            false => return None,
+        };
+        let (status, _) = probed.fetch("/ready", REMOTE_TIMEOUT).ok()?;
+        (status == 200).then(|| (node.name().to_owned(), error, is_about_tls))
+    });
+    for (name, error, is_about_tls) in silent.into_iter().flatten() {
+        let message = format!(
+            "{name} follows a running chain, which may be the old one: {}",
+            error.message
+        );
+        if is_about_tls && !args.force {
+            let help = format!("{}. If it runs the new chain, pass --force", error.help);
+            return Err(Failure::failed("node_running", message).help(help));
+        }
+        context.out.note(&format!("warning: {}", visible(&message)));
+    }
+    Ok(())
 }
