@@ -15,12 +15,12 @@ def make_certificate(run, name, names):
 
 
 class Tls(unittest.TestCase):
-    def hosts(self, genesis_option, paris_options=""):
+    def hosts(self, genesis_option):
         """Two validators. The certificate of paris has its name, and that of rome its address."""
         paris, rome = hosts = self.enterContext(network(["paris", "rome"]))
         for host, names in ((paris, "DNS:paris"), (rome, f"IP:{rome.address}")):
             make_certificate(host.run, "tls", names)
-            tls = "--tls-certificate tls.pem --tls-key tls.key" + (f" {paris_options}" if host is paris else "")
+            tls = "--tls-certificate tls.pem --tls-key tls.key"
             line = f"init --dir node --name {host.name} --http 0.0.0.0:26001 --peer {paris.address}:26000 {tls}"
             host.program(binary()).write("identity.json", host.program(binary())(line))
         shutil.copy(rome.folder / "identity.json", paris.folder / "rome.json")
@@ -58,7 +58,8 @@ class Tls(unittest.TestCase):
         desk("snapshot take --dir node --ca-file ca.pem")
         desk("snapshot export latest archive.tintype --dir node --ca-file ca.pem")
         for trust, why in (("", "not signed by a trusted"), ("--ca-file ca.pem", "can still commit")):
-            refused = desk(f"restore archive.tintype --genesis desk/genesis.json --dir new {trust}", 1)["error"]
+            line = f"restore archive.tintype --in-flight drop --genesis desk/genesis.json --dir new {trust}"
+            refused = desk(line, 1)["error"]
             self.assertEqual((refused["code"], why in refused["message"]), ("node_running", True), refused)
         for probe in ("health", "ready", "caught-up"):
             self.assertEqual(rome.get(f"http://paris:26001/{probe}")[0], 200)
@@ -77,6 +78,13 @@ class Tls(unittest.TestCase):
         shutil.copy(paris.folder / "renewed.key", paris.folder / "tls.key")
         eventually("the new certificate is served", lambda: is_trusted("renewed.pem") and "TLS" not in problems())
         self.assertFalse(is_trusted("ca.pem"))
+
+        paris.run("openssl x509 -in renewed.pem -signkey renewed.key -days -1 -out tls.pem".split())
+        eventually("the expired one is refused", lambda: "the new certificate has expired" in problems())
+        self.assertTrue(is_trusted("renewed.pem"))
+        paris.stop(self.nodes[0])
+        paris.spawn([binary(), "node", "--dir", "node"])
+        eventually("a start reports it", lambda: "its certificate has expired" in problems())
 
     def test_a_validator_that_has_lost_its_disk_returns_with_tokens_and_tls(self):
         paris, rome = self.hosts("--open")

@@ -6,9 +6,9 @@
 
 use node_folder::config::{ConfigError, TlsFiles, read_text};
 use rustls::{
-    InconsistentKeys, ServerConfig,
-    client::verify_server_name,
-    pki_types::{CertificateDer, PrivateKeyDer, ServerName, pem::PemObject},
+    CertificateError, InconsistentKeys, RootCertStore, ServerConfig,
+    client::{verify_server_cert_signed_by_trust_anchor, verify_server_name},
+    pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime, pem::PemObject},
     server::ParsedCertificate,
 };
 use std::{
@@ -57,10 +57,21 @@ impl ServerCertificate {
         let pem = read_pem(&self.files)?;
         if pem != self.current().pem {
             let loaded = Arc::new(Loaded::parse(&self.files, pem)?);
+            if loaded.has_expired() && !self.has_expired() {
+                return Err(ConfigError::Tls {
+                    path: self.files.certificate.clone(),
+                    why: "the new certificate has expired".into(),
+                });
+            }
             *self.current.lock().unwrap_or_else(PoisonError::into_inner) = loaded;
             tracing::info!(target: "node::api::tls", "the API serves a new certificate");
         }
         Ok(())
+    }
+
+    /// Whether clients refuse the certificate because of its age.
+    pub fn has_expired(&self) -> bool {
+        self.current().has_expired()
     }
 
     /// Whether the certificate lists this name or IP address.
@@ -93,6 +104,20 @@ fn read_pem(files: &TlsFiles) -> Result<[String; 2], ConfigError> {
 }
 
 impl Loaded {
+    /// rustls has no getter for the dates, but checks them before it looks for an issuer.
+    fn has_expired(&self) -> bool {
+        let no_roots = RootCertStore::empty();
+        let checked = ParsedCertificate::try_from(&self.leaf).and_then(|leaf| {
+            verify_server_cert_signed_by_trust_anchor(&leaf, &no_roots, &[], UnixTime::now(), &[])
+        });
+        matches!(
+            checked,
+            Err(rustls::Error::InvalidCertificate(
+                CertificateError::Expired | CertificateError::ExpiredContext { .. }
+            ))
+        )
+    }
+
     fn parse(files: &TlsFiles, pem: [String; 2]) -> Result<Self, ConfigError> {
         let unusable = |path: &Path, why: String| ConfigError::Tls {
             path: path.to_owned(),

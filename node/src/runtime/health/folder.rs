@@ -41,6 +41,15 @@ impl StartFiles {
 
     pub fn check(&mut self, id: &Identity, jobs: &Jobs) {
         let renewed = self.certificate.as_ref().map_or(Ok(()), |tls| tls.reload());
+        if self
+            .certificate
+            .as_ref()
+            .is_some_and(|tls| tls.has_expired())
+        {
+            jobs.fails(Job::ServeTls, "its certificate has expired");
+        } else {
+            jobs.works(Job::ServeTls);
+        }
         let stamps = stamps(&self.dir);
         if stamps != self.fitting {
             if let Err(why) = self.read(id) {

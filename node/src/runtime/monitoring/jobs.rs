@@ -60,6 +60,7 @@ pub enum Job {
     FollowSpaces,
     KeepDiskFree,
     KeepStartFiles,
+    ServeTls,
     StoreEvidenceHeights,
     StoreNodes,
     KeepBlocksIntact,
@@ -131,6 +132,13 @@ impl Job {
             Self::KeepStartFiles => (
                 "would not start again as it is",
                 (FixFiles, "Put the right file back"),
+            ),
+            Self::ServeTls => (
+                "cannot serve other hosts over TLS",
+                (
+                    FixFiles,
+                    "Replace the file `http.tls_certificate`; the node loads it by itself",
+                ),
             ),
             Self::StoreApprovals => ("cannot store the approvals of an upgrade", DISK),
             Self::StoreValidators => ("cannot store a validator set", RESTART),
