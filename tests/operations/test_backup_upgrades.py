@@ -41,6 +41,8 @@ class Upgrades(unittest.TestCase):
         backup = unit(host, "tintype-backup").start(host, "backup")
         self.await_progress(place, genesis)
 
+        # The manual's list of remotes includes the node itself.
+        host.run([*AS_TINTYPE, "tintype", "remote", "add", "paris", "http://127.0.0.1:26001", "--dir", DIR])
         # Without a terminal, dpkg fails if it has to ask about the edited file.
         host.run([*DPKG, "--install", build_package(host.folder)])
         self.assertEqual(settings.read_text(), edited)
