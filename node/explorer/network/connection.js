@@ -27,7 +27,7 @@ export function enterToken(url, token) {
 
 /** Moves the token of a link such as `#chain=ID/token=TOKEN` out of the address, so that nobody copies or bookmarks it. */
 export function takeTokenOfLink() {
-  const [, chain = '', token, rest] = /^#(chain=\w+)?\/?token=([\w-]+)(.*)/.exec(location.hash) ?? [];
+  const [, chain = '', token, rest] = /^#(chain=\w+)?\/?token=([\w-]+)(.*)/.exec(globalThis.location?.hash ?? '') ?? [];
   if (!token) return;
   history.replaceState(null, '', `#${chain}${rest}`);
   // A link cannot agree to plain HTTP for the person.
