@@ -245,6 +245,10 @@ class Years(Books):
             fees = sql.execute("SELECT sum(amount) FROM movements WHERE kind = 'fee'").fetchone()
         self.assertEqual(fees, (self.balances("--dir restored")[self.address_of("dave")] - 1_000_000,))
         self.assert_fails(f"query statement {early[0][0]} --dir restored", 4, "incomplete")
+        advice = program(f"query statement {early[0][0]} --dir restored", 4)["error"]["help"].split("`tintype ")
+        for line in advice[1:]:
+            program(line.split("`")[0].replace("OLD_GENESIS", "testnet/genesis.json").replace("OLD", "backups"))
+        self.assert_has(self.mirror("all.sqlite --dir restored"), complete=True)
         restored = program(f"query statement {early[0][0]} --dir restored --allow-incomplete")
         self.assertEqual(len(text_of(program, f"query history {early[0][0]} --dir restored --csv").splitlines()), 2)
         self.assert_has(restored, complete=False, closing=1)

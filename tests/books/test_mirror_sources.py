@@ -60,7 +60,8 @@ class Parts(Sources):
         self.export("state.tintype")
         self.assertEqual(self.mirror("parts.sqlite --from state.tintype")["gaps"][0]["from"], 1)
         self.assertEqual(self.mirror("parts.sqlite --from backups")["gaps"][0]["from"], last + 1)
-        self.assert_has(program("mirror verify parts.sqlite"), ok=True, complete=False)
+        self.assertIn("mirror DATABASE --once", program("mirror verify parts.sqlite", 4)["error"]["help"])
+        self.assert_has(program("mirror verify parts.sqlite --no-strict"), ok=True, complete=False)
         self.assert_has(self.mirror("parts.sqlite"), complete=True)
         self.assert_has(program("mirror verify parts.sqlite"), ok=True, complete=True)
 

@@ -75,6 +75,11 @@ class LostLogs(Scene):
         remove(self.copy("a", "bare"), ("ledger", "wal", *SIGNS))
         self.assert_refuses_loss("restore bare --dry-run")
 
+    def test_a_log_that_has_lost_its_end_is_not_verified(self):
+        log = max((self.copy("a", "short") / "ledger").glob("*.log"))
+        log.write_bytes(log.read_bytes()[: log.stat().st_size // 2])
+        self.assert_fails("verify ledger short", 4, "unchecked")
+
     def test_a_fork_follows_the_same_rule(self):
         remove(self.copy("a", "forked"), ("ledger", "wal", *SIGNS))
         self.addCleanup(self.program.run, "testnet down --dir fork")

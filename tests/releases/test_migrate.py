@@ -214,8 +214,9 @@ class Migration(unittest.TestCase):
         self.assert_past("new/node0", old)
         with program.spawn("backup of-new --dir new") as backup:
             backup.stdout.readline()
+            eventually("the backup is whole", lambda: program("backup verify of-new --dir new")["complete"])
             backup.kill()
-        self.assert_same({"blocks_from": 1, "complete": True}, program("backup verify of-new"))
+        self.assert_same({"blocks_from": 1, "complete": True}, program("backup verify of-new --dir new"))
         line = "query history --space notes --key hello --dir new"
         eventually("the history is indexed", lambda: len(program(line)["transactions"]) == 3)
         ids = [later, old["transactions"][6]["id"], old["transactions"][5]["id"]]

@@ -271,8 +271,9 @@ class Tour:
             status, text = request(url + path.format(**self.answers))
             if status == 200 or path in REFUSED_PATHS.split():
                 self.seen[f"GET {path}"] = {f"status={status}", *fields(json.loads(text))}
-        for line in ("events --from 1", "events --from 1 --space notes", "testnet status --watch", "backup backups"):
+        for line in ("events --from 1", "events --from 1 --space notes", "testnet status --watch"):
             self.interrupt(line)
+        self.interrupt("backup backups", until="backup verify backups")
 
     def end(self) -> None:
         program = self.program
@@ -316,8 +317,8 @@ class Tour:
                 self.answers[name] = answer
                 self.program.write(f"{name}.json", answer)
 
-    def interrupt(self, line: str) -> None:
-        """Reads the first document of an endless command, and presses Ctrl-C."""
+    def interrupt(self, line: str, until: str = "") -> None:
+        """Reads the first document of an endless command, and presses Ctrl-C once `until` succeeds."""
         process = self.program.spawn(line)
         assert process.stdout
         watchdog = threading.Timer(TIMEOUT_SECONDS, process.kill)
@@ -325,6 +326,7 @@ class Tour:
         self.program.cleanup.callback(watchdog.cancel)
         first = json.loads(process.stdout.readline())
         if "error" not in first:
+            eventually(f"`{until}` succeeds", lambda: not until or self.program.run(until)[0] == 0)
             process.send_signal(signal.SIGINT)
             process.communicate()
             # As a shell reports it.

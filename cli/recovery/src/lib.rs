@@ -68,7 +68,7 @@ pub mod waiting_outcome;
 pub mod walk;
 pub mod workspace;
 
-pub use sources::nodes_in;
+pub use sources::{nodes_in, signs::BlockSign};
 
 use ledger::{state::legacy::StoredGenesis, units::Height};
 use std::path::PathBuf;

@@ -272,8 +272,12 @@ fn print_summary(context: &Context, mirror: &mut Mirror, allows_incomplete: bool
     }
     context.out.text(&text);
     let message = list_or("the mirror lacks", &gaps, "");
+    let newest = gaps.iter().map(|gap| gap.to).max().unwrap_or_default();
+    let remedy = context.remedy_before_restore(newest).unwrap_or_else(|| {
+        "run it again with a --node that has these blocks, after the node's backfill, or with a backup as --from".into()
+    });
     Err(Failure::new(Exit::Disagreement, "incomplete", message)
-        .help("run it again with a --node that has these blocks, after the node's backfill, or with a backup as --from; --allow-incomplete accepts the gaps")
+        .help(format!("{remedy}; --allow-incomplete accepts the gaps"))
         .with_details(&document))
 }
 
@@ -323,7 +327,7 @@ fn check(
         failure
     })?;
     let checked = if verdict.ok {
-        strict.check(unchecked_rows(&verdict, continues))
+        strict.check(unchecked_rows(&verdict, continues).or_else(|| missing_rows(&verdict)))
     } else {
         let message = "the mirror differs from the chain";
         Err(
@@ -366,6 +370,16 @@ fn unchecked_rows(verdict: &Verdict, continues: Option<Predecessor>) -> Option<F
     }
     let message = list_or("no source could confirm", &verdict.unchecked, "");
     Some(unchecked(message, remedy))
+}
+
+fn missing_rows(verdict: &Verdict) -> Option<Failure> {
+    let message = list_or(
+        "a source has what the mirror is missing:",
+        &verdict.fillable,
+        "",
+    );
+    let remedy = "fill the gaps with `tintype mirror DATABASE --once` and the same sources";
+    (!verdict.fillable.is_empty()).then(|| unchecked(message, remedy))
 }
 
 fn verdict_text(verdict: &Verdict) -> String {

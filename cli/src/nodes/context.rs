@@ -53,6 +53,20 @@ impl Context {
         }
     }
 
+    /// How to get the movements up to `height`, if no node of this chain can have them because they
+    /// precede its restore.
+    pub fn remedy_before_restore(&self, height: Height) -> Option<String> {
+        let before = Testnet::at(&self.dir).genesis().ok()?.continues?;
+        (height <= before.height).then(|| {
+            format!(
+                "these blocks precede a restore, so mirror the old chain's backup or folder into a new \
+                 database with `tintype mirror all.sqlite --once --from OLD --genesis OLD_GENESIS`, \
+                 and then run `tintype mirror all.sqlite --once{}`",
+                self.dir_option()
+            )
+        })
+    }
+
     /// Adds [`Self::dir_option`] to the commands that a text has in backticks. Without it, the advice
     /// `tintype testnet` would create a second testnet.
     pub fn advice(&self, text: &str) -> String {

@@ -50,6 +50,8 @@ pub struct Verdict {
     pub gaps: Vec<HistoryGap>,
     /// What the mirror has, and no source could confirm.
     pub unchecked: Vec<HistoryGap>,
+    /// The gaps whose blocks a source has. They may hide deleted rows.
+    pub fillable: Vec<HistoryGap>,
     pub warnings: Vec<String>,
 }
 
@@ -125,10 +127,7 @@ pub fn verify(
     if comparison.total == 0 {
         cursor::check_one_branch(comparison.database, &gaps)?;
     }
-    let available = HistoryGap::of(&comparison.available, Lacking::Blocks);
-    warnings.extend(
-        available.map(|gap| format!("the rows of {gap} are missing, although a source has them")),
-    );
+    let fillable = Vec::from_iter(HistoryGap::of(&comparison.available, Lacking::Blocks));
     warnings.extend(UnlinkedRows::below(&gaps).map(|rows| rows.to_string()));
     let unchecked = comparison.unchecked(height);
     Ok(Verdict {
@@ -141,6 +140,7 @@ pub fn verify(
         complete: gaps.is_empty() && unchecked.is_empty(),
         gaps,
         unchecked,
+        fillable,
         warnings,
     })
 }

@@ -4,7 +4,7 @@ mod end;
 mod folder;
 mod left_out;
 mod open_votes;
-mod signs;
+pub mod signs;
 mod stores;
 mod unreadable;
 

@@ -34,7 +34,7 @@ impl BlockSign {
     }
 
     /// The newest block that the node has stored itself.
-    pub(super) fn of_stored(dir: &NodeDir) -> Option<Self> {
+    pub fn of_stored(dir: &NodeDir) -> Option<Self> {
         #[derive(Deserialize)]
         struct Hole {
             damaged: Height,

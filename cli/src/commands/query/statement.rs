@@ -75,6 +75,9 @@ fn refusal(context: &Context, message: String, statement: &Statement) -> Failure
         "ask a --node that has executed these blocks, or compute the movements with `tintype mirror ledger.sqlite --once{}`, from a node or a backup (--from) that has the blocks",
         context.dir_option()
     );
+    if let Some(of_restore) = context.remedy_before_restore(last.to) {
+        remedy = of_restore;
+    }
     if last.to < statement.until {
         remedy += &format!("; --since {} begins after them", last.to.next());
     }

@@ -15,6 +15,7 @@ use ::node::{
     config::NodeDir,
 };
 use client::api::RemedyKind;
+use recovery::BlockSign;
 use serde::Serialize;
 
 #[derive(Debug, Serialize)]
@@ -47,7 +48,7 @@ pub(super) fn run(context: &Context, node: Option<&str>, strict: StrictArgs) -> 
             Failure::new(Exit::Disagreement, "ledger_fault", fault.to_string())
                 .help(repair_advice(&dir)),
         ),
-        None => strict.check(missing_evidence(&dir, &report)),
+        None => strict.check(missing_evidence(&dir, &report).or_else(|| lost_end(&dir, &report))),
     };
     let report = LedgerReport {
         ok: checked.is_ok(),
@@ -95,6 +96,24 @@ fn missing_evidence(dir: &NodeDir, report: &AuditReport) -> Option<Failure> {
         ),
     };
     Some(unchecked(report.unchecked.join("; "), remedy))
+}
+
+/// A log that has lost its last blocks looks like one that a crash has interrupted.
+fn lost_end(dir: &NodeDir, report: &AuditReport) -> Option<Failure> {
+    if dir.is_running() {
+        return None;
+    }
+    let sign = BlockSign::of_stored(dir).filter(|sign| sign.height > report.to)?;
+    let message = format!(
+        "the log ends at block {}, but {} shows that the node had block {}",
+        report.to,
+        sign.path.display(),
+        sign.height
+    );
+    Some(unchecked(
+        message,
+        "start the node, which recovers the blocks from wal/ or its peers",
+    ))
 }
 
 /// A resync comes last, because it needs peers that have the blocks.
