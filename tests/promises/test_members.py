@@ -120,7 +120,7 @@ class Tokens(Scene):
         self.assertEqual(request(f"{self.url}/metrics")[0], 401)
         (program.folder / "elsewhere").mkdir()
         self.assertEqual(
-            program(f"query account bob --node {self.url} --dir elsewhere", 3)["error"]["code"],
+            program(f"query validators --unverified --node {self.url} --dir elsewhere", 3)["error"]["code"],
             "unauthorized",
         )
         program.env["TINTYPE_TOKEN"] = token

@@ -129,11 +129,14 @@ fn a_wiped_node_starts_from_the_file(net: &Testnet, valid: &str, damaged: &str, 
         |file: &str, exit_code: i32| net.json(&["snapshot", "import", file, "node3"], exit_code);
     assert_eq!(import(valid, 1)["error"]["code"], "node_running");
     net.ok("testnet stop node3");
-    net.wipe("node3");
     turn_backfill_off(net, "node3");
+    let settings_file = net.dir().join("node3/tintype.toml");
+    let settings = fs::read(&settings_file).unwrap();
+    net.wipe("node3");
     assert_eq!(import(damaged, 4)["error"]["code"], "verification_failed");
     let imported = import(valid, 0);
     assert_eq!(imported["root"], *root);
+    fs::write(settings_file, settings).unwrap();
     net.start("node3");
     net.assert_goes_on(4);
     let list = net.ok("snapshot list --node node3");
