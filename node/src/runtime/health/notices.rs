@@ -53,7 +53,9 @@ impl Health<'_> {
             .first_block()
             .unwrap_or_else(|| self.tip.height.next());
         let earlier = chain.earlier_logs.segments_below(first);
-        match (backfill.as_ref()?.phase(), earlier.last()) {
+        // The phase changes a moment after the last block has arrived.
+        let backfill = backfill.as_ref().filter(|one| first > one.target)?;
+        match (backfill.phase(), earlier.last()) {
             (BackfillPhase::Complete, _)
             | (BackfillPhase::Starting | BackfillPhase::NoSource, None) => None,
             (BackfillPhase::DiskLow, _) => Some(format!(
