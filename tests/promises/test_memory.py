@@ -110,7 +110,7 @@ class LargerThanMemory(Scene):
         self.program(f"snapshot export {self.second} other")
         self.program.env["TMPDIR"] = "missing"
         self.addCleanup(self.program.env.pop, "TMPDIR")
-        for line in ("verify ledger node0", "mirror none.sqlite --once --from other"):
+        for line in ("verify ledger node0", "mirror none.sqlite --once --allow-incomplete --from other"):
             error = self.program(f"{line} {BUDGET}", 1)["error"]
             self.assertEqual(error["code"], "disk_error")
             self.assertIn("scratch file in missing", error["message"])
