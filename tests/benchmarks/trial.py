@@ -64,7 +64,7 @@ def longest_lag(chain: Iterable[SeenBlock], followed: Sequence[SeenBlock], ended
 def seen_blocks(nodes: Cluster, host: Host) -> Iterator[list[SeenBlock]]:
     """A list that grows with each block of a node."""
     blocks: list[SeenBlock] = []
-    words = [*curl(None), "--max-time", "0", "--no-buffer", f"{nodes.url(host)}/v1/events"]
+    words = [*curl(None, None), "--max-time", "0", "--no-buffer", f"{nodes.url(host)}/v1/events"]
 
     def read(lines: Iterable[str]) -> None:
         for line in lines:
