@@ -11,6 +11,8 @@ from harness.program import LAST_RELEASE, RELEASES, ROOT, binary, releases
 from tour import ACCESS, BOOKS, PROGRAMS, REFERENCES, fields
 
 REMOVED = (
+    # The stopped testnet beside the backup has later payments.
+    "exit 0: restore backups --dir restored --dry-run",
     # A saved proof contains only what is proven. The changelog has the upgrade step.
     "exit 0: query account alice --proof: .name",
     "exit 0: query account alice --proof: .node_says",

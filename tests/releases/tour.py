@@ -196,7 +196,8 @@ testnet down
 5 query account alice
 1 migrate
 backup verify backups
-restore backups --dir restored --dry-run
+4 restore backups --dir restored --dry-run
+restore backups --dir restored --dry-run --allow-incomplete
 1 testnet status --dir nowhere
 restore state.tintype --dir restored --genesis testnet/genesis.json --dry-run
 restore state.tintype --dir restored --genesis testnet/genesis.json --validators 1
