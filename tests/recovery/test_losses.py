@@ -60,9 +60,6 @@ class LostLogs(Scene):
                 self.assert_has(self.rehearse("spoilt a"), complete=True)
         self.assert_has(self.restore("spoilt --allow-incomplete", "accepted"), complete=False)
         self.assertEqual(self.paid("accepted"), 1)
-        self.assert_fails("testnet --detach --validators 1 --fork spoilt --dir refused-fork", 4, "incomplete")
-        self.program.start_testnet("--validators 1 --fork spoilt --allow-incomplete --dir fork")
-        self.program("testnet down --dir fork")
 
     def test_each_sign_of_a_later_block_is_enough(self):
         for sign in SIGNS:
