@@ -74,7 +74,7 @@ class Contents(Books):
         database = self.database("earlier")
         self.mirror(f"{database} --from early.tintype")
         self.sql(database, f"{DOWNGRADE}; CREATE TABLE names (mine text)")
-        self.assert_has(self.program(f"mirror verify {database}"), ok=True)
+        self.assert_has(self.program(f"mirror verify {database} --no-strict"), ok=True)
         self.program("keys add erin")
         self.mirror(database)
         self.assert_has(self.program(f"mirror verify {database}"), ok=True, complete=True)

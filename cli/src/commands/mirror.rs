@@ -272,8 +272,8 @@ fn print_summary(context: &Context, mirror: &mut Mirror, allows_incomplete: bool
     }
     context.out.text(&text);
     let message = list_or("the mirror lacks", &gaps, "");
-    let newest = gaps.iter().map(|gap| gap.to).max().unwrap_or_default();
-    let remedy = context.remedy_before_restore(newest).unwrap_or_else(|| {
+    let oldest = gaps.iter().map(|gap| gap.from).min().unwrap_or_default();
+    let remedy = context.remedy_before_restore(oldest).unwrap_or_else(|| {
         "run it again with a --node that has these blocks, after the node's backfill, or with a backup as --from".into()
     });
     Err(Failure::new(Exit::Disagreement, "incomplete", message)

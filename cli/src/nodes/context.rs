@@ -53,13 +53,13 @@ impl Context {
         }
     }
 
-    /// How to get the movements up to `height`, if no node of this chain can have them because they
-    /// precede its restore.
+    /// How to get the movements from `height` on, if no node of this chain can have them because
+    /// they begin before its restore.
     pub fn remedy_before_restore(&self, height: Height) -> Option<String> {
         let before = Testnet::at(&self.dir).genesis().ok()?.continues?;
         (height <= before.height).then(|| {
             format!(
-                "these blocks precede a restore, so mirror the old chain's backup or folder into a new \
+                "the missing blocks begin before a restore, so mirror the old chain's backup or folder into a new \
                  database with `tintype mirror all.sqlite --once --from OLD --genesis OLD_GENESIS`, \
                  and then run `tintype mirror all.sqlite --once{}`",
                 self.dir_option()

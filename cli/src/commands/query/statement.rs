@@ -75,7 +75,8 @@ fn refusal(context: &Context, message: String, statement: &Statement) -> Failure
         "ask a --node that has executed these blocks, or compute the movements with `tintype mirror ledger.sqlite --once{}`, from a node or a backup (--from) that has the blocks",
         context.dir_option()
     );
-    if let Some(of_restore) = context.remedy_before_restore(last.to) {
+    let first = statement.missing.first().unwrap_or(last);
+    if let Some(of_restore) = context.remedy_before_restore(first.from) {
         remedy = of_restore;
     }
     if last.to < statement.until {
