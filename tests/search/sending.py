@@ -355,6 +355,7 @@ def change_validator(world: World) -> None:
     change = ["add", node.key.public_key_bech32, "--power", power] if power else ["remove", node.key.public_key_bech32]
     if not power and world.chain.state.access.is_private:
         admit(world, node)
+    change += ["--keep-member"] * (not power)
     # The command cannot see that a node behind a sentry runs.
     govern(world, "validator", *change, *["--force"] * bool(power and net.layout is Layout.SENTRIES))
     expect(world.chain.state.validators[0].get(node.key.address, 0) == power, Promise.ONCE, "the power is another")
