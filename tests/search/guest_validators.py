@@ -60,7 +60,7 @@ def as_validator(world: World, key_file: Path, nodes: list[Node]) -> Iterator[No
     if not world.has_quorum():
         words = ("validator", "remove", key.public_key_bech32, "--key", key_file, "--dir", world.net.desk)
         succeed(world.program, "tx", *words)
-    govern(world, "validator", "remove", key.public_key_bech32, "--keep-member")
+    govern(world, "validator", "remove", key.public_key_bech32)
     expect(key.public_key not in world.chain.state.access.members, Promise.CLOSED, "a removed validator is a member")
     for node in nodes:
         world.net.end(node, "kill")
