@@ -162,11 +162,10 @@ mutants *ARGS:
             *) status=1 ;;
         esac
     }
-    run certificates -p tintype-ledger-core -f ledger/core/src/certificate.rs -f ledger/core/src/block/rules.rs \
+    run certificates -p tintype-ledger -f ledger/src/certificate.rs -f ledger/src/block/rules.rs \
         -C --lib -- -- certificate block::tests light::tests::headers
-    run bodies -p tintype-ledger-core -f ledger/core/src/block/mod.rs -C --lib -- -- block::
-    run light -p tintype-ledger-core -f 'ledger/core/src/light/**' -e deprecated.rs -C --lib -- -- light::
-    run deprecated -p tintype-ledger-core --test-package tintype-ledger -f ledger/core/src/light/deprecated.rs -C --test=ledger -- -- deprecated::
+    run bodies -p tintype-ledger -f ledger/src/block/mod.rs -C --lib -- -- block::
+    run light -p tintype-ledger -f 'ledger/src/light/**' -C --lib -- -- light::
     run replica -p tintype-replica -f '**/consensus/{guard,verify}.rs' -f '**/inputs/peer_blocks/*.rs' \
         -C --lib -- -- consensus tests::{certificates,fetching,late}
     run validation -p tintype-replica -f '**/src/validation.rs' -C --lib

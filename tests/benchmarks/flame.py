@@ -14,7 +14,7 @@ from settings import Settings
 # A stack counts for the first part of which a frame has one of the words.
 PARTS = {
     "checking signatures": ("ed25519", "curve25519", "verify_sources", "verify_with"),
-    "the state: execution, tree, hashing": ("ledger_core::state",),
+    "the state: execution, tree, hashing": ("ledger::state",),
     "snapshots": ("snapshot::", "zstd", "ZSTD"),
     "index": ("sled", "store::index"),
     "encryption between peers": ("chacha20", "poly1305", "snow::", "libp2p_noise"),

@@ -3,8 +3,7 @@
 //! It knows neither a node nor a testnet, only the documents of the HTTP API and the ledger's rules. `examples/payment.rs` pays somebody
 //! and verifies the new balance.
 //!
-//! With `default-features = false` it builds no WebAssembly engine, no thread pool and no OpenAPI. Take
-//! the ledger's types from `client::ledger` then, because `tintype-ledger` always has the first two.
+//! With `default-features = false` it builds no WebAssembly engine, no thread pool and no OpenAPI.
 
 mod answer;
 mod any_node;

@@ -14,7 +14,6 @@ mod arbitrary;
 mod changes;
 mod codec;
 mod deposits;
-mod deprecated;
 mod forks;
 mod formats;
 mod generated;

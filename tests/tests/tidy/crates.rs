@@ -30,7 +30,7 @@ fn crates_import_whom_they_may() {
     ];
     let http = ["axum", "hyper", "utoipa"];
     let rules: [(&str, &[&str], Vec<&str>); 14] = [
-        ("ledger/core", &[], [&runtime[..], &consensus].concat()),
+        ("ledger", &[], [&runtime[..], &consensus].concat()),
         (
             "snapshot",
             &["ledger"],
@@ -163,9 +163,9 @@ fn what_is_pure_stays_pure() {
     // Verifying signatures in a batch needs random factors, and a hash table of users' keys a
     // random seed. The results do not depend on them.
     let random_but = [
-        "ledger/core/src/keys/batch.rs",
-        "ledger/core/src/random.rs",
-        "ledger/core/src/state/execute/overlay.rs",
+        "ledger/src/keys/batch.rs",
+        "ledger/src/random.rs",
+        "ledger/src/state/execute/overlay.rs",
         "node/replica/src/digest_map.rs",
     ];
     let is_pure = |file: &File| {
@@ -173,7 +173,7 @@ fn what_is_pure_stays_pure() {
             || file.is_within("node/network/src/")
             || file.is_within("node/sync/src/")
             || file.is_within("node/src/diagnosis/")
-            || (file.is_within("ledger/core/src/") && !file.is_within("ledger/core/src/store"))
+            || (file.is_within("ledger/src/") && !file.is_within("ledger/src/store"))
             || (file.is_within("snapshot/src/") && !file.is_within("snapshot/src/store"))
     };
     let pure: Vec<_> = rust()
@@ -201,7 +201,7 @@ fn only_what_reads_the_own_log_takes_blocks_as_verified() {
     let may = [
         "cli/recovery/src/sources/left_out.rs",
         "cli/recovery/src/walk/mod.rs",
-        "ledger/core/src/block/mod.rs",
+        "ledger/src/block/mod.rs",
         "node/replica/src/proposal.rs",
         "node/replica/src/tests/mod.rs",
         "node/replica/src/tests/late.rs",
@@ -212,7 +212,7 @@ fn only_what_reads_the_own_log_takes_blocks_as_verified() {
     ];
     let (inside, outside): (Vec<File>, Vec<File>) = rust()
         .into_iter()
-        .filter(|file| file.path != "ledger/core/src/transaction/derived.rs")
+        .filter(|file| file.path != "ledger/src/transaction/derived.rs")
         .partition(|file| may.contains(&file.path.as_str()));
     let call = patterns(&["from_own_log"]);
     let breaches: Vec<_> = outside.iter().flat_map(|file| file.find(&call)).collect();
@@ -232,7 +232,7 @@ fn only_what_reads_the_own_log_takes_blocks_as_verified() {
 #[test]
 fn only_the_decoders_know_how_meanings_are_encoded() {
     let decoders = [
-        "ledger/core/src/meaning/",
+        "ledger/src/meaning/",
         "node/clients/python/tintype/meaning.py",
         "node/clients/javascript/src/meaning.js",
     ];

@@ -27,7 +27,7 @@ const CONSTRUCTORS: [(&str, Option<u8>); 16] = [
 ];
 
 /// Files in which every string of one word is an error code.
-const CODE_TABLES: [&str; 2] = ["node/api/src/codes.rs", "ledger/core/src/store/error.rs"];
+const CODE_TABLES: [&str; 2] = ["node/api/src/codes.rs", "ledger/src/store/error.rs"];
 
 fn is_code(text: &str) -> bool {
     text.len() > 1

@@ -14,7 +14,7 @@ const COMMANDS: &str = "cli/src/commands";
 /// everything.
 const ORDERS: [(&str, &str); 9] = [
     (
-        "ledger/core/src",
+        "ledger/src",
         "test_engine > test_chain > {light, scratch_folder} > state > {block, envelope, movement, reference, upgrade} > meaning > {fees, hashed_report, program, validator_change} > transaction > {certificate, picture} > genesis > {members, validators} > {keys, store}",
     ),
     (

@@ -51,8 +51,6 @@ pub struct MemoryUsage {
     pub reads_ahead: u64,
     /// How many pieces stay in memory outside the budget, because entries were borrowed from them.
     pub borrowed: u64,
-    #[deprecated(note = "is always 0: no block holds pieces")]
-    pub held: u64,
 }
 
 pub(in crate::state::tree) struct Cache {

@@ -163,14 +163,6 @@ impl Execution<'_> {
         self.pieces_read() >= BLOCK_PIECES_MAX
     }
 
-    #[deprecated(note = "does nothing: a proposer ends its block by the time that it takes")]
-    pub const fn limit_loads(&mut self) {}
-
-    #[deprecated(note = "is always false: a proposer ends its block by the time that it takes")]
-    pub const fn has_loaded_many_chunks(&self) -> bool {
-        false
-    }
-
     /// Runs reads that not every node makes.
     pub(super) fn uncounted<R>(&self, read: impl FnOnce() -> R) -> R {
         let counted = self.limit.counts.replace(false);

@@ -106,9 +106,6 @@ impl StateMemory {
         self.0.usage()
     }
 
-    #[deprecated(note = "does nothing: the cache makes room when it needs some")]
-    pub const fn make_room(&self) {}
-
     /// The same subtree, with all entries in the scratch file. It and all later versions stay
     /// within this budget. Nothing is put into the cache.
     pub fn within(&self, subtree: &Subtree) -> Subtree {

@@ -126,7 +126,7 @@ fn a_batch_reports_which_signatures_are_invalid() {
 /// The vectors for authors of other verifiers. Many libraries are stricter than the chain.
 #[test]
 fn signatures_match_the_vectors() {
-    let text = include_str!("../../../../docs/vectors/signatures.json");
+    let text = include_str!("../../../docs/vectors/signatures.json");
     let document: serde_json::Value = serde_json::from_str(text).unwrap();
     let vectors = document["vectors"].as_array().unwrap();
     assert!(vectors.len() > 40);

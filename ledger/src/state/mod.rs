@@ -167,12 +167,6 @@ impl State {
         Self::from_parts(header.protocol_version, header.height, tree)
     }
 
-    /// The state in a verified tree of protocol version 5.
-    #[deprecated(note = "use `State::after`, which takes the protocol version from the header")]
-    pub fn from_tree(height: Height, tree: Tree) -> Result<Self, InvalidStateTree> {
-        Self::from_parts(5, height, tree)
-    }
-
     /// The state in a verified tree after a block of this protocol version and height.
     pub fn from_parts(
         protocol_version: u32,

@@ -28,7 +28,6 @@
 mod answer;
 mod checkpoint;
 mod client;
-mod deprecated;
 mod follow;
 mod header;
 mod picture;
@@ -42,8 +41,6 @@ pub use answer::{
 };
 pub use checkpoint::{Checkpoint, ParseCheckpointError};
 pub use client::{HeaderPath, TrustRoot};
-#[allow(deprecated, reason = "the warning is for those who use these names")]
-pub use deprecated::{Followed, Trusted};
 pub use follow::{
     CLOCK_DRIFT_MS_MAX, Clock, FollowError, FollowReport, TRUSTING_PERIOD_MS, follow,
     follow_across_gaps,
