@@ -120,7 +120,7 @@ fn each_kind_of_operation_has_its_vector() {
     assert_eq!(super::read("operations.json", &made), made);
 
     // Rust cannot list the variants of an enum, so this reads the kinds from the source.
-    let source = include_str!("../../../core/src/meaning/description.rs");
+    let source = include_str!("../../../src/meaning/description.rs");
     let calls = source.split(" kind(").skip(1);
     let kinds = calls.filter_map(|call| call.split('"').nth(1));
     let has_vector = |kind: &str| all.iter().any(|one| one.description().kind == kind);
