@@ -41,7 +41,7 @@ pub use self::{
     text::{differences, operation as operation_text, transaction as transaction_text},
 };
 pub use client::api;
-pub use recovery::{self, input, parallel_requests};
+pub use recovery::{self, fetch::parallel_requests, files::input};
 
 use args::Cli;
 use clap::{CommandFactory, error::ErrorKind};

@@ -15,7 +15,7 @@ use crate::{
 };
 use ledger::store::volume::is_set_aside;
 use node::config::NodeDir;
-use recovery::restore_report::REPORT_FILE;
+use recovery::restore::report::REPORT_FILE;
 use std::{
     fs::{self, File, Permissions},
     io::{self, Read},

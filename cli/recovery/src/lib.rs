@@ -16,59 +16,35 @@
 //! with its certificate and by executing it, and each waiting transaction with its sender's signature.
 //!
 //! ```no_run
-//! use recovery::{RecoveryOptions, replay::recover};
+//! use recovery::{RecoveryOptions, restore::replay::recover};
 //!
 //! let recovery = recover(&["backups".into()], &RecoveryOptions::default(), None)?;
 //! println!("the backup reaches height {}", recovery.last.height);
 //! # Ok::<(), client::Error>(())
 //! ```
 
-pub mod atomic_file;
+// What users ask for.
 pub mod backup;
-pub mod backup_monitor;
-pub mod backup_plain_http;
-mod base;
-mod block_follower;
-mod blocks;
-#[cfg_attr(not(feature = "s3"), path = "no_bucket.rs")]
-mod bucket;
-mod carry;
-mod collect;
-pub mod completeness;
+pub mod restore;
+pub mod walk;
+
+// What they begin with: archives, backups and node folders, and the transactions that wait there.
+pub mod archive;
+pub mod sources;
+pub mod waiting_outcome;
+
+// Where data comes from, and how it is stored.
+pub mod fetch;
+pub mod files;
+pub mod layout;
+pub mod place;
+
+// What all of the above share.
 pub mod error;
-pub mod export;
 #[cfg(test)]
 mod fixtures;
-pub mod gaps;
-pub mod input;
-pub mod loaded_archive;
-pub mod location;
-pub mod node_snapshot;
-pub mod objects;
 pub mod observer;
-mod older_blocks;
-mod older_node;
-pub mod parallel_requests;
-pub mod place;
-pub mod rehearsal;
-pub mod replaced;
-pub mod replay;
-pub mod report;
-pub mod restore_report;
-#[cfg(any(feature = "s3", test))]
-mod s3_settings;
-mod segments;
-mod sources;
-pub mod stored;
-pub mod successor;
-pub mod supplement;
 pub mod trust;
-pub mod undone;
-pub mod waiting_outcome;
-pub mod walk;
-pub mod workspace;
-
-pub use sources::{nodes_in, signs::BlockSign};
 
 use ledger::{state::legacy::StoredGenesis, units::Height};
 use std::path::PathBuf;
@@ -82,7 +58,7 @@ pub struct RecoveryOptions {
     /// Whether to leave out what waits. An archive then gives the state of its snapshot.
     pub drops_waiting: bool,
     /// Whether to end before a block that the chain had and no source has, instead of failing.
-    /// [`completeness::Completeness`] then lists the loss.
+    /// [`archive::completeness::Completeness`] then lists the loss.
     pub allows_incomplete: bool,
     /// Folders that are no sources, but may show that these lack committed transactions.
     pub other_folders: Vec<PathBuf>,

@@ -32,7 +32,7 @@ pub enum Trust {
 
 /// Reads the genesis of any release.
 pub fn read_genesis(path: &Path) -> Result<StoredGenesis> {
-    let text = crate::input::text(path, crate::input::TEXT_BYTES_MAX)?;
+    let text = crate::files::input::text(path, crate::files::input::TEXT_BYTES_MAX)?;
     StoredGenesis::from_json(text.as_bytes()).map_err(|error| {
         let message = format!("{}: {error}", path.display());
         Error::failed("genesis_malformed", message)

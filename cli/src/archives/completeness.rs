@@ -6,7 +6,7 @@ use crate::{
     nodes::context::Context,
 };
 use clap::Args;
-use recovery::completeness::Completeness;
+use recovery::archive::completeness::Completeness;
 
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct CompletenessArgs {

@@ -12,8 +12,8 @@ use crate::{
 use client::{Client, from_nodes_in_order};
 use ledger::{light::HeaderPath, units::Height};
 use recovery::{
-    export::{Destination, Exporter},
-    node_snapshot::NodeSnapshot,
+    archive::export::{Destination, Exporter},
+    fetch::node_snapshot::NodeSnapshot,
     trust::Trust,
 };
 use std::{fs::Permissions, os::unix::fs::PermissionsExt, path::PathBuf};

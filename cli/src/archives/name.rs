@@ -4,7 +4,7 @@
 //! ([`height_unless_file`]), and commands that mainly ask a node prefer the height
 //! ([`SnapshotName`]). `./15` is always the file.
 
-use recovery::node_snapshot::SnapshotHeight;
+use recovery::fetch::node_snapshot::SnapshotHeight;
 use std::{path::Path, str::FromStr};
 
 #[derive(Clone, Debug)]

@@ -2,7 +2,7 @@
 
 use super::completeness::CompletenessArgs;
 use crate::{failure::Result, names::Names, nodes::context::Context};
-use recovery::{replay::Recovery, restore_report::RestoreReport};
+use recovery::restore::{replay::Recovery, report::RestoreReport};
 
 /// Prints the faults of the sources, and fails if the user does not accept a loss.
 pub fn warn(context: &Context, recovery: &Recovery, completeness: CompletenessArgs) -> Result {

@@ -30,7 +30,7 @@ use ledger::{
     units::{Amount, Height, Nonce},
 };
 use rayon::prelude::*;
-use recovery::parallel_requests::with_parallel_requests;
+use recovery::fetch::parallel_requests::with_parallel_requests;
 use sha2::{Digest, Sha256};
 use std::time::{Duration, Instant};
 

@@ -11,7 +11,7 @@ use ledger::{
     },
 };
 use rayon::prelude::*;
-use recovery::parallel_requests::with_parallel_requests;
+use recovery::fetch::parallel_requests::with_parallel_requests;
 use std::collections::HashMap;
 
 /// One request for an account costs about as much as this many entries of a list.

@@ -11,13 +11,11 @@ use clap::{Args, Subcommand};
 use client::{PLAIN_HTTP_CODE, allow_http_in_process};
 use ledger::units::Height;
 use recovery::{
-    backup::{Backup, BackupProgress},
-    backup_monitor::BackupMonitor,
-    backup_plain_http,
-    export::{Destination, Exporter},
-    gaps::BlockGap,
+    archive::export::{Destination, Exporter},
+    backup::{Backup, BackupProgress, monitor::BackupMonitor, plain_http},
+    layout::gaps::BlockGap,
     place::BackupPlace,
-    rehearsal::rehearse,
+    restore::rehearsal::rehearse,
     trust::Trust,
 };
 use serde_json::json;
@@ -98,7 +96,7 @@ pub fn run(context: &Context, args: &BackupArgs) -> Result {
 }
 
 /// Runs `apply`, which gives the clients their secrets. Its refusal of plain HTTP does not hold for
-/// a backup that depends on that, see [`backup_plain_http`].
+/// a backup that depends on that, see [`plain_http`].
 pub fn apply_secrets(context: &Context, args: &BackupArgs, apply: impl Fn() -> Result) -> Result {
     let (refusal, place) = match (apply(), &args.place) {
         (Err(refusal), Some(place)) if refusal.code == PLAIN_HTTP_CODE => (refusal, place),
@@ -108,7 +106,7 @@ pub fn apply_secrets(context: &Context, args: &BackupArgs, apply: impl Fn() -> R
     allow_http_in_process();
     apply()?;
     let urls = plain_urls(context)?;
-    if !backup_plain_http::allows(&BackupPlace::open(place)?, &urls)? {
+    if !plain_http::allows(&BackupPlace::open(place)?, &urls)? {
         return Err(refusal);
     }
     context.out.note(&format!(

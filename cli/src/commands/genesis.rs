@@ -29,7 +29,7 @@ use ledger::{
     units::{Amount, Power},
 };
 use node::config::{NodeDir, is_stdin};
-use recovery::input;
+use recovery::files::input;
 use serde_json::json;
 use std::{
     collections::BTreeMap,

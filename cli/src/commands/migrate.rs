@@ -15,9 +15,11 @@ use clap::Args;
 use ledger::units::Height;
 use recovery::{
     RecoveryOptions,
-    replay::recover,
-    restore_report::{REPORT_FILE, RestoreReport},
-    workspace::Workspace,
+    files::workspace::Workspace,
+    restore::{
+        replay::recover,
+        report::{REPORT_FILE, RestoreReport},
+    },
 };
 use serde_json::Value;
 

@@ -6,7 +6,7 @@ use crate::{
     nodes::context::Context,
 };
 use node::config::{decode_text, parse_key};
-use recovery::input;
+use recovery::files::input;
 use std::path::Path;
 
 /// Far more than a token has.

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 /// The largest file that `verify answer` reads. This also bounds the steps of a trust path.
-pub const SAVED_PROOF_BYTES_MAX: u64 = recovery::input::TEXT_BYTES_MAX;
+pub const SAVED_PROOF_BYTES_MAX: u64 = recovery::files::input::TEXT_BYTES_MAX;
 
 /// The entry that a proof of absence is about.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -3,7 +3,7 @@
 use super::context::Context;
 use crate::failure::{Exit, Failure, Result};
 use clap::Args;
-use recovery::{replay::Recovery, trust::Trust};
+use recovery::{restore::replay::Recovery, trust::Trust};
 use serde_json::json;
 
 #[derive(Clone, Copy, Debug, Default, Args)]

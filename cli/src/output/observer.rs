@@ -6,7 +6,7 @@ use super::{
 };
 use crate::failure::Exit;
 use indicatif::{ProgressBar, ProgressStyle};
-use recovery::{loaded_archive::store_failure, observer::Observer};
+use recovery::{archive::loaded::store_failure, observer::Observer};
 use snapshot::store::OnLostChunk;
 use std::path::Path;
 

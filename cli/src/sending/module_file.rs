@@ -2,7 +2,7 @@
 
 use crate::failure::{Exit, Failure, Result};
 use ledger::{program::vm::Compiled, transaction::TRANSACTION_BYTES_MAX};
-use recovery::input;
+use recovery::files::input;
 use std::path::Path;
 
 /// Reads a module, and checks it as the chain will.

@@ -4,9 +4,9 @@ use super::create::{SuccessorPlan, now};
 use crate::{failure::Result, output::table::counted};
 use recovery::{
     RecoveryOptions,
-    replay::{Recovery, recover},
+    files::workspace::Workspace,
+    restore::replay::{Recovery, recover},
     waiting_outcome::WaitingOutcome,
-    workspace::Workspace,
 };
 
 /// Plans a testnet with the newest state of another network and what was waiting there, from a

@@ -4,7 +4,7 @@ use super::{Member, Testnet, create, lock, network_config, ports, process, saved
 use crate::{failure::Result, output::Output, thread_limit};
 use node::versions;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
-use recovery::replaced;
+use recovery::restore::replaced;
 use std::{
     path::Path,
     process::Child,

@@ -42,7 +42,7 @@ use ledger::genesis::Genesis;
 use node::config::{
     ACCOUNTS_FILE, ConfigError, FAULTS_FILE, NodeDir, read_faults, read_genesis_as_client,
 };
-use recovery::restore_report::REPORT_FILE;
+use recovery::restore::report::REPORT_FILE;
 use serde::Deserialize;
 use std::{
     collections::BTreeMap,

@@ -12,8 +12,10 @@
 
 use clap::Parser;
 use cli::recovery::{
-    loaded_archive::{LoadedArchive, no_picture},
-    stored::StoredSnapshot,
+    archive::{
+        loaded::{LoadedArchive, no_picture},
+        stored::StoredSnapshot,
+    },
     trust::Trust,
 };
 use ledger::{

@@ -12,7 +12,7 @@ const COMMANDS: &str = "cli/src/commands";
 /// The allowed order of imports in each folder. A file or folder may import names further right, but not names further left. Names in the
 /// same braces must not import each other. Files that are not named come last, and may import each other. `mod.rs` and `lib.rs` may import
 /// everything.
-const ORDERS: [(&str, &str); 9] = [
+const ORDERS: [(&str, &str); 10] = [
     (
         "ledger/src",
         "test_engine > test_chain > {light, scratch_folder} > state > {block, envelope, movement, reference, upgrade} > meaning > {fees, hashed_report, program, validator_change} > transaction > {certificate, picture} > genesis > {members, validators} > {keys, store}",
@@ -46,6 +46,10 @@ const ORDERS: [(&str, &str); 9] = [
         "node/replica/src",
         "heights > inputs > {filter, pacing, proposal, reporting, status, validation} > io > {latency, mempool, proposers} > {consensus, recent_votes} > \
          {candidates, early, evidence, remote, signer, startup, timing} > message",
+    ),
+    (
+        "cli/recovery/src",
+        "{backup, restore, walk} > sources > {archive, waiting_outcome} > layout > {fetch, place} > trust > files",
     ),
     (
         "cli/src",

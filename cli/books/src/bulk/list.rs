@@ -182,7 +182,7 @@ impl RowList {
                 }
                 if let Some(name) = row.total_name(key_column).filter(|_| !keeps_totals) {
                     objection.get_or_insert_with(|| {
-                        let (file, place) = (recovery::input::name(path), row.place);
+                        let (file, place) = (recovery::files::input::name(path), row.place);
                         invalid(format_args!(
                             "{file}: {place}: {name:?} looks like a row of totals, not a record"
                         ))

@@ -154,8 +154,8 @@ impl<'a> RowFile<'a> {
     /// `-` is standard input. `columns` are those that the file must have; they show where its header is.
     pub fn open(path: &Path, columns: &'a [&'a str]) -> Result<Self> {
         Ok(Self {
-            file: recovery::input::seekable(path)?,
-            name: recovery::input::name(path),
+            file: recovery::files::input::seekable(path)?,
+            name: recovery::files::input::name(path),
             columns,
         })
     }

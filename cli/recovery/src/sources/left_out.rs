@@ -2,8 +2,11 @@
 
 use super::{BlockStores, Sources};
 use crate::{
-    blocks::BlockSpool, collect::next_blocks, loaded_archive::LoadedArchive, objects::manifests,
-    place::BackupPlace, undone::Undone,
+    archive::{collect::next_blocks, loaded::LoadedArchive},
+    fetch::blocks::BlockSpool,
+    layout::objects::manifests,
+    place::BackupPlace,
+    sources::undone::Undone,
 };
 use client::{Client, ErrorKind, Result, api, paths};
 use ledger::{

@@ -6,6 +6,7 @@ mod left_out;
 mod open_votes;
 pub mod signs;
 mod stores;
+pub mod undone;
 mod unreadable;
 
 pub use folder::nodes_in;
@@ -15,18 +16,22 @@ pub use stores::BlockStores;
 
 use crate::{
     RecoveryOptions,
-    blocks::is_first_restored,
-    completeness::Completeness,
+    archive::{
+        completeness::Completeness,
+        export::list_exports,
+        loaded::{LoadedArchive, no_picture},
+        stored::StoredSnapshot,
+    },
     error::not_found,
-    export::list_exports,
-    loaded_archive::{LoadedArchive, no_picture},
-    objects::{BucketSnapshot, manifests, no_snapshot_at},
+    fetch::blocks::is_first_restored,
+    files::workspace::Workspace,
+    layout::{
+        objects::{BucketSnapshot, manifests, no_snapshot_at},
+        segments,
+    },
     place::BackupPlace,
-    segments,
-    stored::StoredSnapshot,
     trust::{Trust, forked, read_genesis},
     waiting_outcome::KnownOrders,
-    workspace::Workspace,
 };
 use client::{Client, Error, ErrorKind, Result, is_node_address};
 use ledger::{

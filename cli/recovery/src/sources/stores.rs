@@ -1,11 +1,13 @@
 //! The blocks of all sources. One intact copy of a block is enough, and two different ones are a fork.
 
 use crate::{
-    blocks::{BlockSpool, check_alone},
     error::not_found,
-    gaps::BlockGap,
+    fetch::blocks::{BlockSpool, check_alone},
+    layout::{
+        gaps::BlockGap,
+        segments::{self, BlockSegment, OlderRecord},
+    },
     place::BackupPlace,
-    segments::{self, BlockSegment, OlderRecord},
     trust::forked,
 };
 use client::Result;

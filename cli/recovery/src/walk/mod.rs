@@ -14,8 +14,8 @@ mod source;
 pub use source::ChainSource;
 
 use crate::{
-    blocks::is_first_restored,
     error::not_verified,
+    fetch::blocks::is_first_restored,
     trust::{Trust, invalid_snapshot},
 };
 use client::{Error, ErrorKind, Result, WENT_BACK_CODE};

@@ -2,10 +2,14 @@
 
 use super::{Tip, Walk, went_back};
 use crate::{
-    blocks::{fetch_header, fetch_header_or_later, fetch_page, from_any, from_any_unless_pruned},
-    node_snapshot::NodeSnapshot,
-    older_node,
-    parallel_requests::with_parallel_requests,
+    fetch::{
+        blocks::{
+            fetch_header, fetch_header_or_later, fetch_page, from_any, from_any_unless_pruned,
+        },
+        node_snapshot::NodeSnapshot,
+        older_node,
+        parallel_requests::with_parallel_requests,
+    },
     sources::Sources,
     trust::{Trust, invalid_snapshot},
 };

@@ -10,8 +10,8 @@ use crate::{
 use ledger::{hash::Address, state::State, units::Height};
 use recovery::{
     RecoveryOptions,
-    loaded_archive::no_picture,
-    replay::recover,
+    archive::loaded::no_picture,
+    restore::replay::recover,
     trust::Trust,
     waiting_outcome::{WaitingOutcome, failures_text},
 };

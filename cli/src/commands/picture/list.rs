@@ -14,7 +14,7 @@ use client::{
 };
 use ledger::units::Height;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
-use recovery::parallel_requests::with_parallel_requests;
+use recovery::fetch::parallel_requests::with_parallel_requests;
 use serde::Serialize;
 use serde_json::json;
 use std::sync::OnceLock;

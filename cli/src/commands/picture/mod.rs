@@ -24,7 +24,10 @@ use client::{
     get_pictures, waiting_by_prefix,
 };
 use ledger::{hash::Address, light::Checkpoint, picture::TxIdPrefix, units::Height};
-use recovery::{loaded_archive::no_picture, node_snapshot::SnapshotHeight, stored::StoredSnapshot};
+use recovery::{
+    archive::{loaded::no_picture, stored::StoredSnapshot},
+    fetch::node_snapshot::SnapshotHeight,
+};
 use shown::ShownPicture;
 use std::{
     collections::BTreeSet,

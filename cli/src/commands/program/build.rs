@@ -9,7 +9,7 @@ use crate::{
     sending::module_file::read_code,
 };
 use ledger::program::{Program, limits::CODE_BYTES_MAX};
-use recovery::input;
+use recovery::files::input;
 use sdk::cargo;
 use serde_json::json;
 use std::{io, path::Path};

@@ -19,7 +19,7 @@ use ledger::{
     units::Power,
 };
 use node::config::{Config, NodeDir, Remote, read_key, write_remotes};
-use recovery::{restore_report::RestoreReport, workspace::Workspace};
+use recovery::{files::workspace::Workspace, restore::report::RestoreReport};
 use std::path::{Path, PathBuf};
 
 #[derive(Debug, Args)]

@@ -31,10 +31,14 @@ use ledger::{
 };
 use node::config::{NodeDir, read_key};
 use recovery::{
-    RecoveryOptions, nodes_in, replaced,
-    replay::{Recovery, recover},
-    restore_report::RestoreReport,
-    workspace::Workspace,
+    RecoveryOptions,
+    files::workspace::Workspace,
+    restore::{
+        replaced,
+        replay::{Recovery, recover},
+        report::RestoreReport,
+    },
+    sources::nodes_in,
 };
 use std::{
     collections::BTreeSet,

@@ -16,7 +16,7 @@ use crate::{
 use client::{BAD_CERTIFICATE_CODE, Client, api::StatusDocument, paths};
 use ledger::{hash::ChainId, units::Power};
 use node::config::{NodeDir, wait_for_ending_processes};
-use recovery::{replay::Recovery, trust::read_genesis};
+use recovery::{restore::replay::Recovery, trust::read_genesis};
 use std::{
     collections::BTreeSet,
     path::{Path, PathBuf},

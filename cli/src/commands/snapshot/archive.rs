@@ -9,11 +9,13 @@ use crate::{
 use ::node::versions;
 use ledger::{light::Checkpoint, store::DirLock};
 use recovery::{
-    completeness::Completeness,
-    loaded_archive::{store_failure, write_chunks},
+    archive::{
+        completeness::Completeness,
+        loaded::{store_failure, write_chunks},
+        report::{ArchiveReport, VALID},
+        stored::StoredSnapshot,
+    },
     observer::Observer,
-    report::{ArchiveReport, VALID},
-    stored::StoredSnapshot,
     trust::Trust,
 };
 use snapshot::store::Store;

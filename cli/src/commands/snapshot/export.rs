@@ -7,11 +7,13 @@ use crate::{
 };
 use clap::Args;
 use recovery::{
+    archive::{
+        export::{Destination, Exporter},
+        report::{ArchiveReport, VALID},
+    },
     backup::{Backup, BackupProgress},
-    export::{Destination, Exporter},
-    node_snapshot::SnapshotHeight,
+    fetch::node_snapshot::SnapshotHeight,
     place::BackupPlace,
-    report::{ArchiveReport, VALID},
 };
 
 #[derive(Debug, Args)]

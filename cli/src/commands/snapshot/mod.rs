@@ -34,8 +34,8 @@ use ledger::{
     units::Height,
 };
 use recovery::{
-    node_snapshot::SnapshotHeight,
-    stored::StoredSnapshot,
+    archive::stored::StoredSnapshot,
+    fetch::node_snapshot::SnapshotHeight,
     trust::{Trust, newer_snapshot},
 };
 use serde::Serialize;
@@ -318,7 +318,7 @@ impl CheckedSnapshot {
         let row = |c: &Chunk| vec![c.hash.to_string(), figure(c.entries), figure(c.bytes)];
         let rows: Vec<Vec<String>> = self.chunks.iter().map(row).collect();
         let verified = if self.verified {
-            recovery::report::VALID
+            recovery::archive::report::VALID
         } else {
             "no: cannot be verified with the local genesis"
         };

@@ -7,9 +7,9 @@ use crate::{
 };
 use ledger::{state::tree::Part, units::Height};
 use recovery::{
-    node_snapshot::{NodeSnapshot, SnapshotHeight},
-    objects::BucketSnapshot,
-    stored::StoredSnapshot,
+    archive::stored::StoredSnapshot,
+    fetch::node_snapshot::{NodeSnapshot, SnapshotHeight},
+    layout::objects::BucketSnapshot,
     trust::{Trust, archive_failure},
 };
 use snapshot::{

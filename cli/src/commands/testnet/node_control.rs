@@ -10,7 +10,7 @@ use crate::{
     },
 };
 use clap::Args;
-use recovery::replaced;
+use recovery::restore::replaced;
 use rustix::process::Signal;
 use serde_json::json;
 use std::time::{Duration, Instant};

@@ -31,7 +31,7 @@ use crate::{
 use clap::Args;
 use ledger::genesis::Generated;
 use node::{config::is_origin, platform::BROWSER_OPENER};
-use recovery::{RecoveryOptions, replaced, undone::Undone};
+use recovery::{RecoveryOptions, restore::replaced, sources::undone::Undone};
 use serde::Serialize;
 use std::{
     path::PathBuf,

@@ -34,7 +34,7 @@ use crate::{
 };
 use args::TransferAmount;
 use ledger::{keys::SecretKey, text::secrets::concealed};
-use recovery::input;
+use recovery::files::input;
 use std::path::Path;
 
 pub fn run(context: &Context, args: &TxArgs) -> Result {

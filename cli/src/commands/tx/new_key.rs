@@ -10,7 +10,7 @@ use crate::{
 use client::{Lookup, api, paths};
 use ledger::meaning::Meaning;
 use node::config::{KeyFile, link_account};
-use recovery::atomic_file::AtomicFile;
+use recovery::files::atomic_file::AtomicFile;
 use std::{io::Write, path::Path};
 
 /// A key of this folder then stands for the account under its own name.

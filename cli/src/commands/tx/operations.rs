@@ -9,7 +9,7 @@ use ledger::{
     transaction::{Operation, TRANSACTION_BYTES_MAX},
     units::{Amount, Version},
 };
-use recovery::input;
+use recovery::files::input;
 
 /// The operations to send. `None` for changes that several validators must approve.
 pub fn of(typed: &mut TypedIdentities<'_>, args: &TxArgs) -> Result<Option<Vec<Operation>>> {

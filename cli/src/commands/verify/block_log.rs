@@ -15,7 +15,7 @@ use ::node::{
     config::NodeDir,
 };
 use client::api::RemedyKind;
-use recovery::BlockSign;
+use recovery::sources::signs::BlockSign;
 use serde::Serialize;
 
 #[derive(Debug, Serialize)]

@@ -16,7 +16,7 @@ use node::{
     diagnosis::{FolderFault, FolderFaultKind as Kind},
     runtime::NodeError,
 };
-use recovery::replaced;
+use recovery::restore::replaced;
 use start_once::OnceArgs;
 
 /// What a check has found, in a few words, or the fault.

@@ -11,7 +11,7 @@ use ledger::{
     store::{StoreError, Wal, disk, volume},
     units::Height,
 };
-use recovery::replaced;
+use recovery::restore::replaced;
 
 /// Prepares a locked folder for the start.
 pub(super) fn prepare(dir: &NodeDir, given: &OnceArgs) -> Result {

@@ -16,7 +16,10 @@ use ledger::{
     store::{Wal, volume},
 };
 use node::config::{Config, NodeDir, write_key};
-use recovery::{replaced, replay::Recovery, restore_report::RestoreReport, workspace::Workspace};
+use recovery::{
+    files::workspace::Workspace,
+    restore::{replaced, replay::Recovery, report::RestoreReport},
+};
 
 /// The folder may be new, or come from `tintype init` with this key. The genesis is written last,
 /// after `complete`, so an interrupted run can be repeated. `complete` returns whether the key

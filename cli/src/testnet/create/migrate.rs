@@ -31,11 +31,13 @@ use ledger::{
 };
 use node::config::NodeDir;
 use recovery::{
-    replaced,
-    replay::Recovery,
-    restore_report::{REPORT_FILE, RestoreReport},
+    files::workspace::Workspace,
+    restore::{
+        replaced,
+        replay::Recovery,
+        report::{REPORT_FILE, RestoreReport},
+    },
     trust::read_genesis,
-    workspace::Workspace,
 };
 use std::path::{Path, PathBuf};
 

@@ -34,7 +34,7 @@ use ledger::{
 pub use memory::{MemoryArgs, MemorySize};
 use node::config::random_key;
 use nodes::create_node;
-use recovery::{restore_report::RestoreReport, workspace::Workspace};
+use recovery::{files::workspace::Workspace, restore::report::RestoreReport};
 pub use retention::{KeepArgs, shared_retention};
 use staging::move_into_place;
 use staging::remove_staging;

@@ -5,7 +5,7 @@ use crate::{
     testnet::{Testnet, layout::SENTRIES_FILE, remove},
 };
 use ledger::store::disk;
-use recovery::restore_report::REPORT_FILE;
+use recovery::restore::report::REPORT_FILE;
 use std::{fs, io::ErrorKind, path::Path};
 
 /// Creates a folder and its missing parents, durably.

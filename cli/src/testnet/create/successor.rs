@@ -16,7 +16,7 @@ use ledger::{
     state::access::LaterAccess,
 };
 use node::config::NodeDir;
-use recovery::{replay::Recovery, workspace::Workspace};
+use recovery::{files::workspace::Workspace, restore::replay::Recovery};
 use std::fs;
 
 /// How to create a testnet that continues another network.

@@ -9,7 +9,7 @@ use client::api;
 use ledger::{
     program::Action, reference, text::secrets::concealed, transaction::Operation, units::Amount,
 };
-use recovery::input;
+use recovery::files::input;
 use serde::{Deserialize, Deserializer, de};
 use serde_json::{Map, Value, value::RawValue};
 use std::{collections::BTreeMap, fmt, path::Path};

@@ -38,7 +38,7 @@ use ledger::{
     units::{Height, TimestampMs},
 };
 use node::config::read_genesis_as_client;
-use recovery::input;
+use recovery::files::input;
 use serde::Serialize;
 use serde_json::{Value, json};
 use std::{cmp::Reverse, path::PathBuf};

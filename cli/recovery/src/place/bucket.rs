@@ -8,8 +8,7 @@
 
 use crate::{
     error::{not_found, not_verified, usage},
-    location::Location,
-    s3_settings,
+    place::{location::Location, s3_settings},
 };
 use client::{
     BAD_CERTIFICATE_CODE, CaFile, Error, ErrorKind, Result,

@@ -21,9 +21,9 @@
 
 use crate::{
     error::{not_found, not_verified},
-    node_snapshot::NodeSnapshot,
+    fetch::node_snapshot::NodeSnapshot,
+    layout::supplement::{Supplement, check_headers},
     place::BackupPlace,
-    supplement::{Supplement, check_headers},
     trust::{
         Trust, check_same_chain, invalid_picture, invalid_snapshot, manifest_failure,
         newer_snapshot,

@@ -2,9 +2,9 @@
 
 use crate::{
     error::store_error,
-    replay::Recovery,
+    restore::replay::Recovery,
+    sources::undone::Undone,
     trust::{Trust, invalid_snapshot},
-    undone::Undone,
     waiting_outcome::{WaitingOutcome, failures_text, outcomes_text},
 };
 use client::{Error, Result};

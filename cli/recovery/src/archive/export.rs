@@ -1,17 +1,17 @@
 //! Copies a node's snapshot with its supplement to a file, a folder of files, or a backup's place.
 
 use crate::{
-    atomic_file::AtomicFile,
-    collect::collect,
-    completeness::Completeness,
+    archive::{collect::collect, completeness::Completeness, report::ArchiveReport},
     error::{io_error, store_error, usage},
-    node_snapshot::NodeSnapshot,
-    objects::{BucketSnapshot, check_chain, manifests},
+    fetch::node_snapshot::NodeSnapshot,
+    files::atomic_file::AtomicFile,
+    layout::{
+        objects::{BucketSnapshot, check_chain, manifests},
+        segments,
+        supplement::Supplement,
+    },
     observer::Observer,
     place::BackupPlace,
-    report::ArchiveReport,
-    segments,
-    supplement::Supplement,
     trust::{check_same_chain, newer_snapshot},
 };
 use client::{Error, Result};
@@ -176,7 +176,7 @@ fn height_of(path: &Path) -> Option<u64> {
 }
 
 /// The exports in a folder with their heights, oldest first.
-pub(super) fn list_exports(folder: &Path) -> Result<Vec<(u64, PathBuf)>> {
+pub(crate) fn list_exports(folder: &Path) -> Result<Vec<(u64, PathBuf)>> {
     let failed = |e: std::io::Error| io_error("cannot read", folder, &e);
     let mut exports = Vec::new();
     for entry in fs::read_dir(folder).map_err(failed)? {

@@ -1,13 +1,19 @@
 //! Where a backup's objects are: in a folder, or under a prefix in a bucket.
 
+#[cfg_attr(not(feature = "s3"), path = "no_bucket.rs")]
+mod bucket;
+pub mod location;
+#[cfg(any(feature = "s3", test))]
+mod s3_settings;
+
 use crate::{
-    bucket::Bucket,
     error::{io_error, not_found, store_error, usage},
-    location::Location,
     trust::invalid_snapshot,
 };
+use bucket::Bucket;
 use client::Result;
 use ledger::{store::disk, units::Height};
+use location::Location;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use std::{
     fs::{self, File},

@@ -1,6 +1,6 @@
 //! Reads blocks from a node of release `1807688`, which sends them only as JSON.
 
-use crate::blocks::fetch_page;
+use crate::fetch::blocks::fetch_page;
 use client::{Client, Error, ErrorKind, Result, api, paths};
 use ledger::{
     block::{CommittedBlock, UnverifiedBlock},

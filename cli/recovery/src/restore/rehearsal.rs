@@ -2,12 +2,13 @@
 
 use crate::{
     RecoveryOptions,
-    export::list_exports,
-    objects::{BucketSnapshot, manifests},
+    archive::{export::list_exports, stored::StoredSnapshot},
+    layout::{
+        objects::{BucketSnapshot, manifests},
+        segments::{self, BlockSegment},
+    },
     place::BackupPlace,
-    replay::{Recovery, recover},
-    segments::{self, BlockSegment},
-    stored::StoredSnapshot,
+    restore::replay::{Recovery, recover},
     trust::{Trust, invalid_snapshot},
 };
 use client::Result;

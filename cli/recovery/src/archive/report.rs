@@ -1,6 +1,6 @@
 //! The description of a snapshot in a file or an object store.
 
-use crate::{objects::UploadReport, supplement::Supplement};
+use crate::layout::{objects::UploadReport, supplement::Supplement};
 use ledger::{
     hash::{BlockHash, Hash, StateRoot},
     text::shown::{fields, grouped},

@@ -1,10 +1,12 @@
 //! Appends a chain's blocks to a backup. Each is verified as the child of the one before.
 
 use crate::{
-    blocks::{fetch_after, fetch_header_or_later, from_any_unless_pruned},
-    gaps::BlockGap,
+    fetch::blocks::{fetch_after, fetch_header_or_later, from_any_unless_pruned},
+    layout::{
+        gaps::BlockGap,
+        segments::{self, BlockSegment},
+    },
     place::BackupPlace,
-    segments::{self, BlockSegment},
     trust::{Trust, forked},
 };
 use client::{Client, Error, Result, light_block};

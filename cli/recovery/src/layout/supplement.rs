@@ -2,7 +2,7 @@
 //! transactions, and the pictured transactions that are in none of them.
 
 use crate::{
-    blocks::{BlockSpool, check_after},
+    fetch::blocks::{BlockSpool, check_after},
     trust::invalid_picture,
 };
 use client::{Error, Result};
@@ -34,8 +34,8 @@ pub struct Supplement {
     /// Has the pictured transactions in the blocks, too.
     pub picture: VerifiedPicture,
     pictured_bytes: u64,
-    pub(super) blocks: BlockSpool,
-    pub(super) validators: KnownValidators,
+    pub(crate) blocks: BlockSpool,
+    pub(crate) validators: KnownValidators,
 }
 
 impl Supplement {
@@ -156,7 +156,7 @@ impl Supplement {
     }
 
     /// Keeps those transactions that the picture lists and still lacks. Returns whether there were any.
-    pub(super) fn add_pictured(&mut self, offered: Vec<SignedTransaction>) -> Result<bool> {
+    pub(crate) fn add_pictured(&mut self, offered: Vec<SignedTransaction>) -> Result<bool> {
         let lacking = offered
             .into_iter()
             .filter(|signed| self.lacks(&signed.id()));

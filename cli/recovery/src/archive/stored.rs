@@ -1,9 +1,8 @@
 //! Reads a snapshot from a file, a backup folder or an object store. Everything is verified.
 
 use crate::{
-    objects::BucketSnapshot,
+    layout::{objects::BucketSnapshot, supplement::Supplement},
     place::BackupPlace,
-    supplement::Supplement,
     trust::{Trust, archive_failure, invalid_snapshot},
 };
 use client::Result;
@@ -33,7 +32,7 @@ impl StoredSnapshot {
                 trust,
             )?));
         }
-        let file = crate::input::seekable(path)?;
+        let file = crate::files::input::seekable(path)?;
         let archive =
             UnverifiedArchive::open(file).map_err(|error| archive_failure(text, &error))?;
         let headers = archive.headers().clone();

@@ -3,7 +3,10 @@
 //! Committed data was final for somebody, so its loss fails a command by default. Pending
 //! transactions and the reports that list them were promised to nobody.
 
-use crate::{blocks::is_first_restored, gaps::BlockGap, supplement::Supplement};
+use crate::{
+    fetch::blocks::is_first_restored,
+    layout::{gaps::BlockGap, supplement::Supplement},
+};
 use ledger::{
     block::Header,
     hash::{Address, TxId},

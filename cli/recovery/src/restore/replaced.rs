@@ -3,7 +3,7 @@
 //! Its answers would still verify with the old genesis, and with a quorum the old chain would go on
 //! beside the new one. So a restore that takes over a folder's key writes `replaced` there.
 
-use crate::{error::store_error, restore_report::RestoreReport, sources::nodes_in};
+use crate::{error::store_error, restore::report::RestoreReport, sources::nodes_in};
 use client::{Error, Result};
 use ledger::{keys::SecretKey, store::disk, text::shown::visible};
 use node_folder::config::{NodeDir, read_bytes};

@@ -9,10 +9,10 @@ use std::path::Path;
 
 pub struct Workspace {
     /// It is laid out like a node's folder.
-    pub(super) dir: NodeDir,
-    pub(super) store: Store,
-    pub(super) past: PastWriter,
-    pub(super) observer: &'static dyn Observer,
+    pub(crate) dir: NodeDir,
+    pub(crate) store: Store,
+    pub(crate) past: PastWriter,
+    pub(crate) observer: &'static dyn Observer,
 }
 
 impl Workspace {
@@ -30,7 +30,7 @@ impl Workspace {
         })
     }
 
-    pub(super) fn keep(&mut self, block: &CommittedBlock) -> Result {
+    pub(crate) fn keep(&mut self, block: &CommittedBlock) -> Result {
         self.past
             .append(block)
             .map_err(|e| io_error("cannot write", &self.dir.past(), &e))

@@ -1,8 +1,8 @@
 //! A snapshot on a running node, read through its API. The manifest and every chunk are verified.
 
 use crate::{
-    blocks::fetch_header_or_later,
     error::{not_found, not_verified},
+    fetch::blocks::fetch_header_or_later,
     trust::{Trust, manifest_failure},
 };
 use client::{Client, Error, Lookup, Result, api, paths};

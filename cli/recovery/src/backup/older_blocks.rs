@@ -6,12 +6,14 @@
 //! certificate there, as in a restore.
 
 use crate::{
-    block_follower::stored_header,
-    blocks::{check_alone, fetch_header_or_later, fetch_page, from_any_unless_pruned},
-    gaps::BlockGap,
-    objects::{BucketSnapshot, manifests},
+    backup::block_follower::stored_header,
+    fetch::blocks::{check_alone, fetch_header_or_later, fetch_page, from_any_unless_pruned},
+    layout::{
+        gaps::BlockGap,
+        objects::{BucketSnapshot, manifests},
+        segments::{self, BlockSegment, OlderRecord},
+    },
     place::BackupPlace,
-    segments::{self, BlockSegment, OlderRecord},
     trust::{Trust, invalid_snapshot},
 };
 use client::{Client, Error, Result, api, light_block, paths};

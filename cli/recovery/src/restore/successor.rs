@@ -4,10 +4,10 @@
 //! after them with the new validators. Nobody executes it: each node begins with its snapshot.
 
 use crate::{
+    archive::loaded::store_failure,
     error::{io_error, usage},
-    loaded_archive::store_failure,
-    replay::Recovery,
-    workspace::Workspace,
+    files::workspace::Workspace,
+    restore::replay::Recovery,
 };
 use client::Result;
 use ledger::{

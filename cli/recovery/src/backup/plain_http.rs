@@ -4,7 +4,7 @@
 //! upgrade stopped such a backup, pruning would leave a gap in it. So a backup that has begun
 //! without this record keeps the URLs of its next start, as a stored remote keeps its URL.
 
-use crate::{place::BackupPlace, segments};
+use crate::{layout::segments, place::BackupPlace};
 use client::Result;
 
 /// One URL per line. It is empty in a backup that began with it.

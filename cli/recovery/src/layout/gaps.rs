@@ -19,13 +19,13 @@ pub struct BlockGap {
 }
 
 impl BlockGap {
-    pub(super) fn record(self, place: &BackupPlace) -> Result {
+    pub(crate) fn record(self, place: &BackupPlace) -> Result {
         let name = format!("{GAPS}/{:020}-{:020}", self.from.0, self.to.0);
         place.put(vec![(name, Vec::new())])
     }
 
     /// All recorded gaps, lowest first.
-    pub(super) fn list(place: &BackupPlace) -> Result<Vec<Self>> {
+    pub(crate) fn list(place: &BackupPlace) -> Result<Vec<Self>> {
         let parse = |name: &str| {
             let (from, to) = name.split_once('-')?;
             let (from, to) = (from.parse().ok()?, to.parse().ok()?);
@@ -37,7 +37,7 @@ impl BlockGap {
         Ok(gaps)
     }
 
-    pub(super) fn contains(self, height: Height) -> bool {
+    pub(crate) fn contains(self, height: Height) -> bool {
         (self.from..=self.to).contains(&height)
     }
 }

@@ -6,22 +6,24 @@
 //! records a gap, and goes on from their newest snapshot. Older blocks are added between snapshots,
 //! because retention must not run beside that.
 
+mod block_follower;
+pub mod monitor;
+mod older_blocks;
+pub mod plain_http;
+
 use crate::{
-    backup_plain_http,
-    block_follower::{BlockFollower, FELL_BEHIND, NEW_PLACE, Resumed, stored_header},
-    blocks::{fetch_page, from_any, from_any_unless_pruned},
+    archive::{export::Exporter, report::ArchiveReport},
     error::{not_found, store_error},
-    export::Exporter,
-    gaps::BlockGap,
-    node_snapshot::{NewestSnapshots, NodeSnapshot, SnapshotHeight},
-    objects::BucketSnapshot,
-    older_blocks::OlderBlocks,
-    older_node,
+    fetch::{
+        blocks::{fetch_page, from_any, from_any_unless_pruned},
+        node_snapshot::{NewestSnapshots, NodeSnapshot, SnapshotHeight},
+        older_node,
+    },
+    layout::{gaps::BlockGap, objects::BucketSnapshot, segments},
     place::BackupPlace,
-    report::ArchiveReport,
-    segments,
     trust::{Trust, forked},
 };
+use block_follower::{BlockFollower, FELL_BEHIND, NEW_PLACE, Resumed, stored_header};
 use client::{Client, Error, ErrorKind, Result, SeenBlock, WENT_BACK_CODE, api, paths};
 use ledger::{
     block::{CommittedBlock, Header},
@@ -30,6 +32,7 @@ use ledger::{
     store::{DirLock, StoreError},
     units::Height,
 };
+use older_blocks::OlderBlocks;
 use std::{
     ops::RangeInclusive,
     panic::resume_unwind,
@@ -144,7 +147,7 @@ impl Backup<'_> {
             Resumed::Behind(from) if self.wait_for_block(from) => resume(&(self.nodes)()?)?,
             resumed => resumed,
         };
-        backup_plain_http::record(place, plain_urls)?;
+        plain_http::record(place, plain_urls)?;
         let mut follower = match resumed {
             Resumed::Following(follower) => *follower,
             Resumed::NotBegun => self.begin(place, &mut cursor, &mut older)?,

@@ -4,12 +4,16 @@
 //! read first, and then the blocks up to the node's height after that.
 
 use crate::{
-    blocks::{fetch_after, fetch_header, fetch_page, from_any, is_first_restored, verify_after},
     error::not_found,
-    node_snapshot::NodeSnapshot,
+    fetch::{
+        blocks::{
+            fetch_after, fetch_header, fetch_page, from_any, is_first_restored, verify_after,
+        },
+        node_snapshot::NodeSnapshot,
+        older_node,
+    },
+    layout::supplement::Supplement,
     observer::Observer,
-    older_node,
-    supplement::Supplement,
     trust::Trust,
 };
 use client::{
@@ -169,7 +173,7 @@ fn last_deciding_block(
 }
 
 /// At least one verified block after `parent`.
-pub(super) fn next_blocks(
+pub(crate) fn next_blocks(
     node: &Client,
     parent: &Header,
     validators: &mut KnownValidators,

@@ -6,16 +6,17 @@
 
 use crate::{
     RecoveryOptions,
-    base::{ChainTip, ReplayState},
-    carry::{CarriedTransactions, Undecided},
-    completeness::Completeness,
+    archive::completeness::Completeness,
     error::{io_error, not_found},
-    gaps::BlockGap,
-    sources::Sources,
+    files::workspace::Workspace,
+    layout::gaps::BlockGap,
+    restore::{
+        base::{ChainTip, ReplayState},
+        carry::{CarriedTransactions, Undecided},
+    },
+    sources::{Sources, undone::Undone},
     trust::{Trust, forked, invalid_snapshot},
-    undone::Undone,
     waiting_outcome::WaitingOutcome,
-    workspace::Workspace,
 };
 use client::{Error, ErrorKind, Result};
 use ledger::{

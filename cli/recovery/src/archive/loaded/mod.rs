@@ -3,14 +3,15 @@
 //! Its entries can stay in a store. They are loaded when they are needed, which is much faster if there are millions.
 
 use crate::{
-    collect::collect,
+    archive::{collect::collect, stored::StoredSnapshot},
     error::{io_error, not_found},
-    node_snapshot::{NodeSnapshot, SnapshotHeight},
-    parallel_requests::with_parallel_requests,
-    stored::StoredSnapshot,
-    supplement::Supplement,
+    fetch::{
+        node_snapshot::{NodeSnapshot, SnapshotHeight},
+        parallel_requests::with_parallel_requests,
+    },
+    files::workspace::Workspace,
+    layout::supplement::Supplement,
     trust::{Trust, invalid_snapshot},
-    workspace::Workspace,
 };
 use client::{Client, Error, Result};
 use ledger::{

@@ -1,6 +1,6 @@
 //! Replaces `bucket` in builds without the feature `s3`. Opening a bucket fails with a message, and all other code still compiles.
 
-use crate::location::Location;
+use crate::place::location::Location;
 use client::{Error, Result};
 
 /// Has no values, since [`Bucket::open`] always fails.

@@ -1,0 +1,6 @@
+//! Reads blocks and snapshots from running nodes, none of which is trusted.
+
+pub(crate) mod blocks;
+pub mod node_snapshot;
+pub(crate) mod older_node;
+pub mod parallel_requests;
