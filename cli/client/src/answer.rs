@@ -129,7 +129,7 @@ impl Answer for api_types::PictureList {
 }
 
 /// Whether the answer matches its block header, including hash, transactions and outcomes, and is the block that was requested as `name`: a
-/// height, a hash or its prefix, or `latest`. Checks neither the certificate nor `transactions_detail`.
+/// height, a hash or its prefix, or `latest`. Checks neither the certificate, `transactions_detail` nor `sent_transactions`.
 pub fn matches_header(block: &api_types::Block, name: &str) -> bool {
     let api_types::Block {
         height,
@@ -144,6 +144,8 @@ pub fn matches_header(block: &api_types::Block, name: &str) -> bool {
         transactions_detail: _,
         header,
         certificate: _,
+        sent_transactions: _,
+        next: _,
     } = block;
     // Fewer digits are always a height.
     let can_be_hash = name.len() >= HASH_DIGITS_MIN;
@@ -175,6 +177,7 @@ pub fn matches_header(block: &api_types::Block, name: &str) -> bool {
 }
 
 /// Whether a transaction has its place, its outcome and its content in `block`, which must be verified.
+/// No proof covers the facts that a node has sent with it, such as its movements.
 pub fn is_detail_of(detail: &api_types::TransactionDetail, block: &api_types::Block) -> bool {
     let api_types::TransactionDetail {
         id,
@@ -183,6 +186,8 @@ pub fn is_detail_of(detail: &api_types::TransactionDetail, block: &api_types::Bl
         time,
         outcome,
         content,
+        facts: _,
+        inclusion: _,
     } = detail;
     let at = usize::try_from(*index).unwrap_or(usize::MAX);
     let outcomes = block.outcomes.as_ref();

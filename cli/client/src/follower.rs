@@ -5,7 +5,7 @@ use crate::{
     BAD_CERTIFICATE_CODE, Client, ErrorKind, PLAIN_HTTP_CODE, Result, SeenBlock, WENT_BACK_CODE,
     lag_watch::LagWatch, paths,
 };
-use api_types::{Alarm, Event, EventPosition, MovementsById, Receipt, Status};
+use api_types::{Alarm, Event, EventPosition, Status};
 use ledger::{
     hash::{Address, ChainId},
     units::Height,
@@ -101,7 +101,8 @@ impl Follower {
         Self { space, ..self }
     }
 
-    /// Sets whether blocks come with what their transactions do. With a filter they always do.
+    /// Sets whether blocks come with what their transactions do, and with their receipts. With a
+    /// filter they always do.
     #[must_use]
     pub fn details(self, details: bool) -> Self {
         Self { details, ..self }
@@ -140,41 +141,8 @@ impl Follower {
     /// [`WENT_BACK_CODE`], or a refusal such as `pruned` or a bad certificate if every node refuses.
     pub fn run(
         &mut self,
-        nodes: impl FnMut() -> Vec<Client>,
-        mut on_event: impl FnMut(Event) -> ControlFlow<()>,
-    ) -> Result {
-        self.run_with_json(nodes, |event, _| on_event(event))
-    }
-
-    /// Like [`Follower::run`]. A block with details comes with the receipts of these transactions,
-    /// which have the events of programs.
-    pub fn run_with_receipts(
-        &mut self,
-        nodes: impl FnMut() -> Vec<Client>,
-        mut on_event: impl FnMut(Event, Vec<Receipt>) -> ControlFlow<()>,
-    ) -> Result {
-        self.run_with_json(nodes, |event, json| on_event(event, receipts_in(json)))
-    }
-
-    /// Like [`Follower::run_with_receipts`], and also with the movements of these transactions.
-    pub fn run_with_movements(
-        &mut self,
-        nodes: impl FnMut() -> Vec<Client>,
-        mut on_event: impl FnMut(Event, Vec<Receipt>, MovementsById) -> ControlFlow<()>,
-    ) -> Result {
-        self.run_with_json(nodes, |event, json| {
-            on_event(
-                event,
-                receipts_in(json),
-                MovementsById::in_answer(json.as_bytes()),
-            )
-        })
-    }
-
-    fn run_with_json(
-        &mut self,
         mut nodes: impl FnMut() -> Vec<Client>,
-        mut on_event: impl FnMut(Event, &str) -> ControlFlow<()>,
+        mut on_event: impl FnMut(Event) -> ControlFlow<()>,
     ) -> Result {
         loop {
             let listed = nodes();
@@ -226,7 +194,7 @@ impl Follower {
         &mut self,
         node: &Client,
         mut all: Option<impl FnMut() -> Vec<Client>>,
-        on_event: &mut impl FnMut(Event, &str) -> ControlFlow<()>,
+        on_event: &mut impl FnMut(Event) -> ControlFlow<()>,
     ) -> Result<ControlFlow<(), Vec<Client>>> {
         let status = match self.seen {
             Some(seen) if self.knows_chain() => seen.check_across_restores(node)?,
@@ -254,7 +222,10 @@ impl Follower {
         let followed = node.events_while(&self.query(), keeps_waiting, |id, data| {
             // The data is empty if the filter selected nothing up to this id. A newer node may
             // also send events that this version does not know.
-            let event = serde_json::from_str::<Event>(data).ok();
+            let mut event = serde_json::from_str::<Event>(data).ok();
+            if let Some(Event::Block(block)) = &mut event {
+                block.derive_facts();
+            }
             let is_news = std::mem::take(&mut self.has_only_height);
             let event = event.filter(|event| {
                 is_news || !matches!(event, Event::Alarm(one) if one.alarm == Alarm::BLOCKS_UNDONE)
@@ -272,7 +243,7 @@ impl Follower {
                 }
                 self.next = height.next();
             }
-            flow = event.map_or(flow, |event| on_event(event, data));
+            flow = event.map_or(flow, &mut *on_event);
             flow.is_continue()
         });
         self.seen = Some(seen);
@@ -291,13 +262,4 @@ impl Follower {
         }
         query
     }
-}
-
-fn receipts_in(event: &str) -> Vec<Receipt> {
-    #[derive(serde::Deserialize)]
-    struct Added {
-        receipts: Vec<Receipt>,
-    }
-    let added = serde_json::from_str(event);
-    added.map_or_else(|_| Vec::new(), |added: Added| added.receipts)
 }

@@ -4,44 +4,15 @@ use crate::{
     Client, ProofChecker, Result,
     transaction::{NO_RECEIPT, receipt_of, with_proof},
 };
-use api_types::{History, InclusionProof, MovementsById, Receipt, TransactionDetail};
+use api_types::{History, InclusionProof, TransactionDetail};
 use ledger::{
-    block::{CertifiedHeader, Header},
+    block::Header,
     meaning::has_unrecognized,
     state::{Code, Outcome, entries::Key, failed_calls, subjects_with_receipt},
     transaction::Transaction,
     units::Height,
 };
 use percent_encoding::percent_decode_str;
-use serde::Deserialize;
-
-/// A [`History`] with the proof of each item.
-#[derive(Deserialize)]
-struct PageWithProofs {
-    transactions: Vec<ItemWithProof>,
-    next: Option<String>,
-    from_height: Height,
-    to_height: Height,
-    #[serde(default)]
-    headers: Vec<CertifiedHeader>,
-}
-
-#[derive(Deserialize)]
-struct ItemWithProof {
-    #[serde(flatten)]
-    detail: TransactionDetail,
-    inclusion: Option<InclusionProof>,
-    /// As the node says, until the proven one replaces it.
-    receipt: Option<Receipt>,
-}
-
-/// A page of one node's history, after its proofs were checked.
-pub(crate) struct CheckedPage {
-    pub page: History,
-    pub movements: MovementsById,
-    pub receipts: Vec<Receipt>,
-    pub verified: bool,
-}
 
 /// Requests a page of the history of `subject`. Also returns whether each transaction is proven to be in its block, with this outcome. Nothing
 /// proves that the list is complete.
@@ -60,8 +31,7 @@ pub fn get_history(
     {
         checker.current_height()?;
     }
-    let checked = get_checked_page(checker, client, subject, path)?;
-    Ok((checked.page, checked.verified))
+    get_checked_page(checker, client, subject, path)
 }
 
 pub(crate) fn get_checked_page(
@@ -69,23 +39,16 @@ pub(crate) fn get_checked_page(
     client: &Client,
     subject: &Key,
     path: &str,
-) -> Result<CheckedPage> {
-    let get = || with_proof(checker, path, |path| client.get_with_movements(path));
-    let (mut found, movements): (PageWithProofs, _) = match get() {
+) -> Result<(History, bool)> {
+    let get = || with_proof(checker, path, |path| client.get(path));
+    let mut page: History = match get() {
         // A node can prune a block while it makes the page. Its next page leaves that block out.
         Err(error) if error.code == "pruned" => get(),
         answer => answer,
     }?;
-    let items = &mut found.transactions;
+    let headers = std::mem::take(&mut page.headers);
     // A node merges two lists for `failed=true`, and does not look for equal entries.
-    items.dedup_by(|one, other| one.detail == other.detail);
-    let page = History {
-        transactions: items.iter().map(|item| item.detail.clone()).collect(),
-        next: found.next,
-        from_height: found.from_height,
-        to_height: found.to_height,
-        headers: Vec::new(),
-    };
+    page.transactions.dedup();
     if !is_in_order(&page, path) {
         return Err(checker.invalid_answer("its transactions are repeated or out of order"));
     }
@@ -96,68 +59,65 @@ pub(crate) fn get_checked_page(
         subjects.push(failed_calls(name));
     }
     let mut verified = true;
-    for of_block in items.chunk_by_mut(|a, b| a.detail.height == b.detail.height) {
-        let height = of_block.first().map(|item| item.detail.height);
-        let mut headers = found.headers.iter();
-        let certified = headers.find(|one| Some(one.header.height) == height);
+    for of_block in page.transactions.chunk_by_mut(|a, b| a.height == b.height) {
+        let height = of_block.first().map(|detail| detail.height);
+        let certified = headers.iter().find(|one| Some(one.header.height) == height);
         if let Some(certified) = certified {
             verified &= checker.verify_certified(certified.clone())?;
         }
-        for item in of_block {
-            verified &= item.verify(checker, certified.map(|one| &one.header), &subjects)?;
+        let header = certified.map(|one| &one.header);
+        for detail in of_block {
+            verified &= verify_detail(checker, detail, header, &subjects)?;
+            let receipt = detail.facts.receipt.take();
+            detail.derive_facts(receipt);
         }
     }
-    let receipts = found.transactions.into_iter();
-    Ok(CheckedPage {
-        page,
-        movements,
-        receipts: receipts.filter_map(|item| item.receipt).collect(),
-        verified,
-    })
+    Ok((page, verified))
 }
 
-impl ItemWithProof {
-    /// Verifies that the block of `header` contains it, and that it concerns one of `subjects`.
-    /// Returns false if a part of the proof is missing, and that is accepted.
-    fn verify(
-        &mut self,
-        checker: &ProofChecker<'_>,
-        header: Option<&Header>,
-        subjects: &[Key],
-    ) -> Result<bool> {
-        let invalid = || {
-            let why = "a transaction does not match its block, or belongs to another history";
-            checker.invalid_answer(why)
-        };
-        let TransactionDetail {
-            id,
-            height: _,
-            index,
-            time,
-            outcome,
-            content,
-        } = &self.detail;
-        let signed = content.signed().filter(|_| content.belongs_to(id));
-        let transaction = signed.ok_or_else(invalid)?.transaction;
-        let (Some(inclusion), Some(header)) = (&self.inclusion, header) else {
-            checker.report_unproven("a transaction has no proof")?;
-            return Ok(false);
-        };
-        if (*index, *outcome, *time) != (inclusion.index, inclusion.outcome, header.time)
-            || !inclusion.proves(*id, header)
-        {
-            return Err(invalid());
-        }
-        self.receipt = receipt_of(checker, *id, inclusion, header)?;
-        if transaction.uses_programs() && self.receipt.is_none() {
-            checker.report_unproven(NO_RECEIPT)?;
-            return Ok(false);
-        }
-        if !is_about(&transaction, inclusion, header, subjects) {
-            return Err(invalid());
-        }
-        Ok(true)
+/// Verifies that the block of `header` contains the transaction, and that it concerns one of
+/// `subjects`. Replaces the node's receipt by the proven one. Returns false if a part of the proof
+/// is missing, and that is accepted.
+fn verify_detail(
+    checker: &ProofChecker<'_>,
+    detail: &mut TransactionDetail,
+    header: Option<&Header>,
+    subjects: &[Key],
+) -> Result<bool> {
+    let invalid = || {
+        let why = "a transaction does not match its block, or belongs to another history";
+        checker.invalid_answer(why)
+    };
+    let TransactionDetail {
+        id,
+        height: _,
+        index,
+        time,
+        outcome,
+        content,
+        facts,
+        inclusion,
+    } = detail;
+    let signed = content.signed().filter(|_| content.belongs_to(id));
+    let transaction = signed.ok_or_else(invalid)?.transaction;
+    let (Some(inclusion), Some(header)) = (inclusion.as_ref(), header) else {
+        checker.report_unproven("a transaction has no proof")?;
+        return Ok(false);
+    };
+    if (*index, *outcome, *time) != (inclusion.index, inclusion.outcome, header.time)
+        || !inclusion.proves(*id, header)
+    {
+        return Err(invalid());
     }
+    facts.receipt = receipt_of(checker, *id, inclusion, header)?;
+    if transaction.uses_programs() && facts.receipt.is_none() {
+        checker.report_unproven(NO_RECEIPT)?;
+        return Ok(false);
+    }
+    if !is_about(&transaction, inclusion, header, subjects) {
+        return Err(invalid());
+    }
+    Ok(true)
 }
 
 pub(crate) fn position(text: &str) -> Option<(Height, u32)> {

@@ -1,21 +1,10 @@
 //! Verifies a transaction by its path in a block's tree, without the block's other transactions.
 
-use crate::{Explained, ProofChecker, Result, code_text};
+use crate::{ProofChecker, Result, code_text};
 use api_types::{
     InclusionProof, Receipt, TransactionAnswer, TransactionProof, TransactionStatusKind,
 };
 use ledger::{block::Header, hash::TxId, state::Code};
-use serde::Deserialize;
-
-/// A node's answer to a lookup with `?proof=true`. Nothing of it is verified.
-#[derive(Clone, Debug, Deserialize)]
-pub struct AnswerWithProof {
-    /// `None` if the transaction is in no block, or the node has left the proof out.
-    #[serde(flatten)]
-    pub proof: Option<TransactionProof>,
-    #[serde(flatten)]
-    pub answer: Explained<TransactionAnswer>,
-}
 
 impl ProofChecker<'_> {
     /// Verifies that a block contains the transaction `id`, at the position and with the outcome
@@ -43,7 +32,7 @@ impl ProofChecker<'_> {
 }
 
 /// Whether the answer describes the transaction `id`, with this place and outcome. No proof covers
-/// the elapsed time and the message.
+/// the elapsed time, the message and the facts.
 pub(crate) fn is_at(
     answer: &TransactionAnswer,
     id: TxId,
@@ -64,6 +53,10 @@ pub(crate) fn is_at(
         index: claimed_index,
         elapsed_ms: _,
         content,
+        facts: _,
+        proof: _,
+        repeated: _,
+        verified: _,
     } = answer;
     let expected = match outcome {
         Code::Applied => (TransactionStatusKind::Committed, None),

@@ -5,11 +5,11 @@
 
 use crate::{
     CATCH_UP_TIMEOUT, Client, Error, ErrorKind, ProofChecker, Result,
-    history::{CheckedPage, get_checked_page, position},
+    history::{get_checked_page, position},
     paths,
     statement::INDEX_POLL,
 };
-use api_types::{History, MovementsById, Receipt, Status, TransactionDetail};
+use api_types::{History, Status, TransactionDetail};
 use ledger::{state::entries::Key, units::Height};
 use percent_encoding::{NON_ALPHANUMERIC, percent_encode};
 use serde::Serialize;
@@ -30,12 +30,9 @@ pub struct JoinedHistory {
     pub page: History,
     /// The blocks that no node has searched, lowest first. This covers the following pages, too.
     pub missing: Vec<MissingHeights>,
-    /// Whether each transaction is proven to be in its block.
+    /// Whether each transaction is proven to be in its block, with its receipt. No proof covers
+    /// the movements.
     pub verified: bool,
-    /// Those of the page's transactions that use programs. They are proven like the transactions.
-    pub receipts: Vec<Receipt>,
-    /// Those of the page, as the nodes say.
-    pub movements: MovementsById,
 }
 
 /// Requests up to `limit` transactions of an account, a space or a record, with those of the chains
@@ -146,12 +143,7 @@ fn read_joined(
     (before, top): (Option<&str>, Height),
     limit: usize,
 ) -> Result<JoinedHistory> {
-    let CheckedPage {
-        page,
-        mut movements,
-        mut receipts,
-        mut verified,
-    } = get_page((checker, client), subject, before, limit)?;
+    let (page, mut verified) = get_page((checker, client), subject, before, limit)?;
     let mut pages = vec![page];
     let mut missing = missing_from(&pages, top);
     while let Some(gap) = missing.last().copied()
@@ -159,16 +151,14 @@ fn read_joined(
     {
         let below = (gap.to < top).then(|| format!("{}-0", gap.to.next()));
         let node = (&checker.asking(&other), &other);
-        let Ok(answer) = get_page(node, subject, below.as_deref().or(before), limit) else {
+        let Ok((mut page, is_proven)) = get_page(node, subject, below.as_deref().or(before), limit)
+        else {
             continue;
         };
-        let mut page = answer.page;
         if below.is_some() {
             page.to_height = page.to_height.min(gap.to);
         }
-        verified &= answer.verified;
-        movements.append(answer.movements);
-        receipts.extend(answer.receipts);
+        verified &= is_proven;
         pages.push(page);
         missing = missing_from(&pages, top);
     }
@@ -176,13 +166,10 @@ fn read_joined(
     if let Some(gap) = missing.iter().rfind(|gap| gap.to < top) {
         page.from_height = gap.to.next();
     }
-    receipts.retain(|receipt| page.transactions.iter().any(|one| one.id == receipt.id));
     Ok(JoinedHistory {
         page,
         missing,
         verified,
-        receipts,
-        movements,
     })
 }
 
@@ -191,7 +178,7 @@ fn get_page(
     (subject, wants_failed): (&Key, bool),
     before: Option<&str>,
     limit: usize,
-) -> Result<CheckedPage> {
+) -> Result<(History, bool)> {
     let mut path = match subject {
         Key::Account(address) => paths::account_history(address),
         Key::Space(space) => paths::space_history(space),

@@ -12,7 +12,6 @@ pub mod bulk;
 mod clock;
 mod entries;
 mod error;
-mod explained;
 mod follower;
 mod history;
 mod http;
@@ -43,14 +42,13 @@ pub use api_types as api;
 pub use clock::age_text;
 pub use entries::get_entries;
 pub use error::{Error, ErrorKind, Result};
-pub use explained::Explained;
 pub use follower::Follower;
 pub use history::get_history;
 pub use http::{
     BAD_CERTIFICATE_CODE, CATCH_UP_TIMEOUT, CaFile, Client, Credentials, DEFAULT_MAX_AGE, Lookup,
     PLAIN_HTTP_CODE, Readiness, SeenBlock, WENT_BACK_CODE, allow_http_in_process,
 };
-pub use inclusion::{AnswerWithProof, proven_receipt};
+pub use inclusion::proven_receipt;
 pub use joined_history::{JoinedHistory, MissingHeights, get_joined_history, get_program_history};
 pub use key_range::{RecordsInOrder, get_range};
 pub use ledger;

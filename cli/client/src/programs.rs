@@ -1,8 +1,6 @@
 //! Reads programs, their receipts and the answers to queries.
 
-use crate::{
-    Client, Error, ErrorKind, Explained, ProofChecker, Result, get_entries, get_transaction, paths,
-};
+use crate::{Client, Error, ErrorKind, ProofChecker, Result, get_entries, get_transaction, paths};
 use api_types::{
     Block, ChainParameters, ProgramError, QueryResult, Receipt, Record, TransactionAnswer,
 };
@@ -36,10 +34,13 @@ pub fn get_receipt(
         found => found?,
     };
     let answer = found.answer;
-    if answer.height.is_some() && answer.content.is_none() && answer.receipt.is_none() {
+    if answer.height.is_some() && answer.content.is_none() && answer.facts.receipt.is_none() {
         checker.report_unproven("it has neither the transaction nor a receipt")?;
     }
-    Ok(answer.receipt.map(|receipt| (receipt, found.verified)))
+    Ok(answer
+        .facts
+        .receipt
+        .map(|receipt| (receipt, found.verified)))
 }
 
 /// A node of release 0.1.7 has no paths, but a call that it has committed must not look failed.
@@ -48,12 +49,12 @@ fn receipt_by_block(
     client: &Client,
     id: &TxId,
 ) -> Option<(Receipt, bool)> {
-    let get = |id: &TxId| client.get::<Explained<TransactionAnswer>>(&paths::transaction(id));
+    let get = |id: &TxId| client.get::<TransactionAnswer>(&paths::transaction(id));
     let answer = get(id).ok()?;
     let name = answer.height?.to_string();
     let block: Block = client.get(&paths::block(&name)).ok()?;
     let verified = checker.verify_block(&block, &name).ok()?;
-    let page = get(&answer.receipt?.page?)
+    let page = get(&answer.facts.receipt?.page?)
         .ok()?
         .content
         .as_ref()?

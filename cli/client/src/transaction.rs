@@ -1,6 +1,6 @@
 //! Reads one transaction, and verifies it and its receipt by their paths in the block.
 
-use crate::{AnswerWithProof, Client, Explained, ProofChecker, Result, paths, proven_receipt};
+use crate::{Client, ProofChecker, Result, paths, proven_receipt};
 use api_types::{
     InclusionProof, Receipt, TransactionAnswer, TransactionProof, TransactionStatusKind,
 };
@@ -14,8 +14,8 @@ const NEEDS_UPDATE: &str = "the node needs an update to release 0.2.0 to prove t
 #[non_exhaustive]
 pub struct FoundTransaction {
     /// No proof covers its message, its movements and the operation that failed. If `verified`, its
-    /// receipt is the proven one.
-    pub answer: Explained<TransactionAnswer>,
+    /// receipt is the proven one. The other facts are derived here.
+    pub answer: TransactionAnswer,
     /// `None` if it is in no block, or if an answer without a proof was accepted.
     pub proof: Option<TransactionProof>,
     /// Whether its block, position, outcome and receipt are proven.
@@ -34,8 +34,9 @@ pub fn get_transaction(
     digits: &str,
 ) -> Result<FoundTransaction> {
     let path = paths::transaction(&digits);
-    let found = checker.find(|| with_proof(checker, &path, |path| client.get(path)))?;
-    let AnswerWithProof { proof, mut answer } = found;
+    let mut answer: TransactionAnswer =
+        checker.find(|| with_proof(checker, &path, |path| client.get(path)))?;
+    let proof = answer.proof.take().map(|proof| *proof);
     let Some(id) = answer.id.filter(|id| id.to_string().starts_with(digits)) else {
         return Err(checker.invalid_answer("it is for another transaction than requested"));
     };
@@ -44,12 +45,14 @@ pub fn get_transaction(
         return Err(checker.invalid_answer("its content belongs to another transaction"));
     }
     let signed = content.and_then(|content| content.signed());
-    let uses_programs = signed.is_some_and(|signed| signed.transaction.uses_programs());
+    let uses_programs = signed
+        .as_ref()
+        .is_some_and(|one| one.transaction.uses_programs());
     let mut verified = false;
     if let Some(proof) = &proof {
         verified = checker.verify_transaction(id, &answer, proof)?;
-        answer.receipt = receipt_of(checker, id, &proof.inclusion, &proof.header)?;
-        if uses_programs && answer.receipt.is_none() {
+        answer.facts.receipt = receipt_of(checker, id, &proof.inclusion, &proof.header)?;
+        if uses_programs && answer.facts.receipt.is_none() {
             checker.report_unproven(NO_RECEIPT)?;
             verified = false;
         }
@@ -58,7 +61,16 @@ pub fn get_transaction(
     } else if answer.status == TransactionStatusKind::Committed {
         return Err(checker.invalid_answer("the status is \"committed\", but there is no block"));
     } else {
-        answer.receipt = None;
+        answer.facts.receipt = None;
+    }
+    let facts = &mut answer.facts;
+    if let Some(signed) = signed {
+        let outcome = proof.as_ref().map(|proof| proof.inclusion.outcome);
+        facts.describe(&signed.transaction.operations, outcome);
+        facts.role = Some(signed.transaction.role());
+    }
+    if facts.failure.is_none() {
+        answer.facts.failure = answer.failure_code();
     }
     Ok(FoundTransaction {
         answer,

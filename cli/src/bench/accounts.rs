@@ -303,12 +303,9 @@ pub fn checked_call(context: &Context, program: &str, method: &str) -> Result<Op
     let (client, call) = (context.client()?, call.operation(program));
     let options = Options::waiting(None);
     for PayingKey { key, .. } in payers(context, &client)?.iter().take(1) {
-        let answer = sender(&client, context)?.dry_run_explained(
-            key,
-            std::slice::from_ref(&call),
-            options,
-        )?;
-        let receipt = answer.receipt.as_ref();
+        let answer =
+            sender(&client, context)?.dry_run(key, std::slice::from_ref(&call), options)?;
+        let receipt = answer.facts.receipt.as_ref();
         if let Some((error, fuel)) = receipt.and_then(|r| Some((r.error.as_ref()?, r.fuel))) {
             return Err(program_failure(error, fuel).into());
         }

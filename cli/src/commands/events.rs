@@ -14,7 +14,7 @@ use crate::{
 use clap::Args;
 use client::{
     Follower, WENT_BACK_CODE,
-    api::{Alarm, Event, EventPosition, ExtendedBlockEvent, MovementsById, Receipt},
+    api::{Alarm, BlockEvent, Event, EventPosition},
 };
 use ledger::{meaning::Role, text::parse_number, units::Height};
 use serde_json::{Value, json};
@@ -76,7 +76,7 @@ pub fn run(context: &Context, args: &EventsArgs) -> Result {
         }
         nodes.clone()
     };
-    let mut show = |event: Event, receipts: Vec<Receipt>, movements: MovementsById| {
+    let mut show = |event: Event| {
         if let Event::Alarm(alarm) = &event
             && alarm.alarm == Alarm::BLOCKS_UNDONE
             && out.is_json()
@@ -84,20 +84,16 @@ pub fn run(context: &Context, args: &EventsArgs) -> Result {
             // Scripts pass over the lines that are no blocks.
             out.note(&format!("warning: {}", visible(&alarm.message)));
         }
-        out.result(&document(&event, &receipts, &movements), || {
-            text(&event, &receipts, &names)
-        });
+        out.result(&document(&event), || text(&event, &names));
         match out.is_stdout_closed() {
             true => ControlFlow::Break(()),
             false => ControlFlow::Continue(()),
         }
     };
-    let mut followed = follower.run_with_movements(&mut running, &mut show);
+    let mut followed = follower.run(&mut running, &mut show);
     if matches!(&followed, Err(e) if e.code == "bad_request" && e.message.contains("`failed`")) {
         out.note(NO_FAILED_CALLS);
-        followed = follower
-            .failed_calls(false)
-            .run_with_movements(&mut running, &mut show);
+        followed = follower.failed_calls(false).run(&mut running, &mut show);
     }
     Ok(followed.map_err(|error| match &*error.code {
         WENT_BACK_CODE => error.help(
@@ -108,15 +104,8 @@ pub fn run(context: &Context, args: &EventsArgs) -> Result {
 }
 
 /// The event with the fields `id` and `kind`. Its `transactions` are ids.
-fn document(event: &Event, receipts: &[Receipt], movements: &MovementsById) -> Value {
-    let mut document = match event {
-        Event::Block(block) => {
-            let mut block = ExtendedBlockEvent::of(block.clone(), receipts.to_vec());
-            movements.add_to(block.facts.details.as_deref_mut().unwrap_or_default());
-            json!(block)
-        }
-        other => json!(other),
-    };
+fn document(event: &Event) -> Value {
+    let mut document = json!(event);
     if let Some(fields) = document.as_object_mut() {
         fields.remove("event");
         fields.insert("kind".into(), event.name().into());
@@ -132,12 +121,9 @@ fn document(event: &Event, receipts: &[Receipt], movements: &MovementsById) -> V
     document
 }
 
-fn text(event: &Event, receipts: &[Receipt], names: &Names) -> String {
+fn text(event: &Event, names: &Names) -> String {
     match event {
-        Event::Block(block) => block_text(
-            &ExtendedBlockEvent::of(block.clone(), receipts.to_vec()),
-            names,
-        ),
+        Event::Block(block) => block_text(block, names),
         Event::Snapshot(snapshot) => {
             let (height, root) = (grouped(snapshot.height.0), short(&snapshot.root));
             format!("snapshot {height}: state {root}")
@@ -151,21 +137,20 @@ fn text(event: &Event, receipts: &[Receipt], names: &Names) -> String {
     }
 }
 
-fn block_text(event: &ExtendedBlockEvent, names: &Names) -> String {
-    let block = &event.base;
+fn block_text(block: &BlockEvent, names: &Names) -> String {
     let mut text = format!(
         "block {} by {}: {}",
         grouped(block.height.0),
         names.name_or_prefix(&block.proposer),
-        counted(event.facts.sent_transactions, "transaction"),
+        counted(block.sent_transactions, "transaction"),
     );
     // A receipt is shown with its own transaction.
-    let details = event.facts.details.iter().flatten();
+    let details = block.details.iter().flatten();
     let details: Vec<_> = details
         .filter(|one| one.facts.role != Some(Role::Receipts))
         .collect();
     for detail in details.iter().take(SHOWN_MAX) {
-        let sender = names.name_or_prefix(&detail.base.content.sender);
+        let sender = names.name_or_prefix(&detail.content.sender);
         let line = format!(
             "\n  {}: {}",
             visible(&sender),

@@ -37,15 +37,15 @@ pub fn run(context: &Context, args: &InviteArgs) -> Result {
         );
     }
     let client = selection.best()?;
-    let own: api::StatusDocument = client.get_within(paths::STATUS, REMOTE_TIMEOUT)?;
-    if own.status.block_hash.is_none() || own.status.sync.is_some() {
+    let own: api::Status = client.get_within(paths::STATUS, REMOTE_TIMEOUT)?;
+    if own.block_hash.is_none() || own.sync.is_some() {
         let message = format!("{} is not synced", client.name());
         return Err(Failure::new(Exit::Unreachable, "not_ready", message)
             .help("wait for it with `tintype status --ready --wait 60`"));
     }
-    let (block, time) = block_to_trust(&client, &own.status)?;
+    let (block, time) = block_to_trust(&client, &own)?;
     let invitation = Invitation {
-        chain_id: own.status.chain_id,
+        chain_id: own.chain_id,
         height: block.header.height,
         block: block.header.hash(),
         validators: block.header.validators,
@@ -84,7 +84,7 @@ fn peers(
     context: &Context,
     args: &InviteArgs,
     client: &Client,
-    own: &api::StatusDocument,
+    own: &api::Status,
 ) -> Result<Vec<(PublicKey, Vec<String>)>> {
     let older = "if the node runs an older release than this command, restart it with this one, or join with `tintype init --genesis FILE`";
     let listed: api::Nodes = client
@@ -98,7 +98,7 @@ fn peers(
     let is_hidden = config.as_ref().is_some_and(|config| !config.p2p.discovery);
     let mut validators = listed.nodes.iter().filter(|node| node.validator.is_some());
     let is_alone = validators.all(|node| !node.connected || node.node_key == own.node_key());
-    if own.status.validator && is_hidden && is_alone && !args.force {
+    if own.validator && is_hidden && is_alone && !args.force {
         let name = client.name();
         let message = format!("the invitation would reveal the address of the validator {name}");
         return Err(Failure::failed("hidden_validator", message)
@@ -107,7 +107,7 @@ fn peers(
     let advertised = config
         .map(|config| config.p2p.advertise)
         .unwrap_or_default();
-    let addresses = node::directory::dialable(&advertised, &own.status.p2p);
+    let addresses = node::directory::dialable(&advertised, &own.p2p);
     let own_peer = (own.node_key(), addresses);
     let others = listed.nodes.into_iter();
     let others = others.filter(|node| {

@@ -19,7 +19,7 @@ use crate::{
     testnet::{Testnet, create::make_dir, lock::lock_testnet},
 };
 use clap::Subcommand;
-use client::{Client, api::StatusDocument, is_node_address, paths};
+use client::{Client, api::Status, is_node_address, paths};
 use ledger::{hash::ChainId, keys::PublicKey, store::disk::write_atomic, text::secrets::concealed};
 use node::config::{ConfigError, NodeDir, Remote, check_remotes, write_remotes};
 use serde_json::{Value, json};
@@ -132,9 +132,8 @@ fn add(context: &Context, client: &Client, chain_id: Option<ChainId>) -> Result 
     let needs_answer = needs_genesis || predecessor.is_some();
     let mut node_key = None;
     match ask(&context.dir, client) {
-        Ok(answer) => {
-            node_key = Some(answer.node_key());
-            let status = answer.status;
+        Ok(status) => {
+            node_key = Some(status.node_key());
             check_chain(name, status.chain_id, chain_id, "--chain-id")?;
             (remote.chain_id, remote.public_key) = (Some(status.chain_id), Some(status.public_key));
         }
@@ -199,7 +198,7 @@ fn replaces_chain(dir: &Path, new: &Remote) -> Result<bool> {
 }
 
 /// Asks with the token, or else as the folder's node.
-fn ask(dir: &Path, client: &Client) -> Result<StatusDocument> {
+fn ask(dir: &Path, client: &Client) -> Result<Status> {
     let begun = Instant::now();
     loop {
         let found = FoundNodes::read(dir);

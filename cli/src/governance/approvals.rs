@@ -17,8 +17,8 @@ use crate::{
     text::transaction::{pairs, with_failed_facts},
 };
 use client::{
-    Client, Explained,
-    api::{self, TransactionAnswer, TransactionFacts},
+    Client,
+    api::{self, TransactionAnswer},
     paths,
 };
 use ledger::{hash::Address, keys::SecretKey, transaction::Operation, units::Height};
@@ -31,13 +31,11 @@ const ATTEMPTS_MAX: u32 = 5;
 const NO_WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// An answer about a transaction, with its typed fields and the further field `approval`.
+/// An answer about a transaction, with the further field `approval`.
 #[derive(Serialize)]
 pub struct WithApproval<T> {
     #[serde(flatten)]
     pub answer: T,
-    #[serde(flatten)]
-    pub facts: TransactionFacts,
     /// `None` if the node has not shown the state after the block.
     pub approval: Option<Progress>,
     /// The removal of the leaving validator's key from the members.
@@ -115,14 +113,14 @@ impl Approving<'_> {
     }
 
     /// Approves with one key.
-    pub fn by(&self, key: &SecretKey) -> Result<WithApproval<Explained<TransactionAnswer>>> {
+    pub fn by(&self, key: &SecretKey) -> Result<WithApproval<TransactionAnswer>> {
         if self.state.approvers(self.change).contains(&key.address()) && self.options.wait.is_some()
         {
             return Err(self.already_approved());
         }
         let sender = sender(self.client, self.context)?;
         let operations = self.operations(key.address(), &[]);
-        let answer = sender.send_explained(key, &operations, self.options);
+        let answer = sender.send(key, &operations, self.options);
         let answer = answer.map_err(|error| self.explain(error.into()))?;
         self.finish(answer, &[key.address()])
     }
@@ -131,7 +129,7 @@ impl Approving<'_> {
     ///
     /// # Errors
     /// `no_validator_key` if these keys are no quorum, and what the ledger rejects.
-    pub fn by_all(&self) -> Result<WithApproval<Explained<TransactionAnswer>>> {
+    pub fn by_all(&self) -> Result<WithApproval<TransactionAnswer>> {
         let mut result = self.by_local_keys();
         for _ in 1..ATTEMPTS_MAX {
             // The validator set changed after it was requested.
@@ -144,14 +142,14 @@ impl Approving<'_> {
         result
     }
 
-    fn by_local_keys(&self) -> Result<WithApproval<Explained<TransactionAnswer>>> {
+    fn by_local_keys(&self) -> Result<WithApproval<TransactionAnswer>> {
         let sender = sender(self.client, self.context)?;
         let (mut last, mut skipped) = (None, None);
         let keys = self.local_keys()?;
         let addresses: Vec<Address> = keys.iter().map(SecretKey::address).collect();
         for (sent, key) in keys.iter().enumerate() {
             let operations = self.operations(key.address(), &addresses[..sent]);
-            match sender.send_explained(key, &operations, self.options) {
+            match sender.send(key, &operations, self.options) {
                 Ok(answer) => last = Some(answer),
                 Err(error) if error.code == "already_approved" => skipped = Some(error),
                 Err(error) => return Err(self.explain(error.into())),
@@ -185,9 +183,9 @@ impl Approving<'_> {
     /// quorum, waits until the change is in force.
     pub fn finish(
         &self,
-        answer: Explained<TransactionAnswer>,
+        mut answer: TransactionAnswer,
         signers: &[Address],
-    ) -> Result<WithApproval<Explained<TransactionAnswer>>> {
+    ) -> Result<WithApproval<TransactionAnswer>> {
         let expected = Progress::of(self.state, self.change, signers);
         let mut member_removal = self.removal_progress(signers);
         let mut is_cut_off = false;
@@ -213,10 +211,9 @@ impl Approving<'_> {
             Some((last, earlier)) => self.operations(*last, earlier),
             None => vec![self.change.operation()],
         };
-        let facts = TransactionFacts::of_user(&operations, None, None);
+        answer.facts.describe(&operations, None);
         let result = WithApproval {
             answer,
-            facts,
             approval,
             member_removal,
         };
@@ -236,14 +233,14 @@ impl Approving<'_> {
 
 /// Whether a private chain will have this node neither as a validator nor as a member.
 fn shuts_out(state: &ChangeState, node: &Client) -> bool {
-    let is_left_out = |status: api::StatusDocument| {
+    let is_left_out = |status: api::Status| {
         let key = status.node_key();
         !state.members.keys.contains(&key) && state.latest().get(&key.address()).is_none()
     };
     state.members.private && node.get(paths::STATUS).is_ok_and(is_left_out)
 }
 
-impl WithApproval<Explained<TransactionAnswer>> {
+impl WithApproval<TransactionAnswer> {
     pub fn text(&self) -> String {
         let mut lines = pairs(&self.answer);
         match (&self.approval, self.answer.height) {

@@ -36,7 +36,7 @@ pub(super) struct NodeProbe {
 impl NodeProbe {
     fn of(node: &KnownNode) -> Result<Self> {
         let client = node.client()?;
-        let status = node.status(&client, node.timeout())?.status;
+        let status = node.status(&client, node.timeout())?;
         Ok(Self {
             client,
             chain: status.chain_id,

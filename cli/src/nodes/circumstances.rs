@@ -51,7 +51,7 @@ fn only_node_if_diverged(context: &Context) -> Option<String> {
     let [node] = &context.selection().ok()?.nodes[..] else {
         return None;
     };
-    node.answer(STATUS_TIMEOUT).ok()?.document.status.alarm?;
+    node.answer(STATUS_TIMEOUT).ok()?.status.alarm?;
     Some(node.name().to_owned())
 }
 

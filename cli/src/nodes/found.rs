@@ -7,7 +7,7 @@
 use crate::failure::{Failure, Result};
 use client::{
     Client,
-    api::{ListedNode, StatusDocument},
+    api::{ListedNode, Status},
 };
 use ledger::keys::{PublicKey, SecretKey};
 use node::{
@@ -34,7 +34,7 @@ impl FoundNode {
     }
 
     /// Behind a tunnel or NAT, another node may answer at its address.
-    pub fn check_identity(&self, answer: &StatusDocument) -> Result {
+    pub fn check_identity(&self, answer: &Status) -> Result {
         let message = || format!("another node answers at the address of {}", self.name);
         let is_itself = answer.node_key() == self.listed.node_key;
         is_itself

@@ -45,7 +45,7 @@ use crate::{
     testnet::{Member, Testnet, not_running},
 };
 use agreement::{AnsweringNode, ComparisonRole, NodeToCompare};
-use client::{Client, api::StatusDocument, is_node_address, paths};
+use client::{Client, api::Status, is_node_address, paths};
 use found::{FoundNode, FoundNodes};
 use ledger::{
     hash::ChainId,
@@ -98,7 +98,7 @@ impl KnownNode {
         }
     }
 
-    fn status(&self, client: &Client, limit: Duration) -> Result<StatusDocument> {
+    fn status(&self, client: &Client, limit: Duration) -> Result<Status> {
         let answer = client
             .get_within(paths::STATUS, limit)
             .map_err(|error| match self {
@@ -112,11 +112,11 @@ impl KnownNode {
 
     fn answer(&self, limit: Duration) -> Result<AnsweringNode> {
         let client = self.client()?;
-        let document = self.status(&client, limit)?;
+        let status = self.status(&client, limit)?;
         Ok(AnsweringNode {
             client,
             limit,
-            document,
+            status,
         })
     }
 

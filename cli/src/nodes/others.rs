@@ -47,7 +47,7 @@ impl OtherNode {
             validator: listed.validator.is_some(),
             connected: listed.connected,
             http: listed.http.clone(),
-            height: answer.ok().map(|answer| answer.document.status.height),
+            height: answer.ok().map(|answer| answer.status.height),
             agrees: verdict.result.compared().map(|_| verdict.agrees()),
             why: answer.err().cloned(),
             verdict,
@@ -113,7 +113,7 @@ pub(super) fn compare_all(
         |node: &KnownNode, why: String| node.silent(&selection.dir, why, ComparisonRole::Other);
     let ask = |node: &KnownNode| {
         let answer = node.answer(TIMEOUT).map_err(|failure| failure.message)?;
-        let found = answer.document.status.chain_id;
+        let found = answer.status.chain_id;
         match chain {
             Some(expected) if found != expected => Err(other_chain_text(found, expected)),
             _ => Ok(answer),

@@ -13,12 +13,11 @@ pub struct NodePeers {
 }
 
 pub fn ask_peers(client: &Client) -> Result<NodePeers> {
-    let status: api::StatusDocument = client.get_within(paths::STATUS, REMOTE_TIMEOUT)?;
+    let status: api::Status = client.get_within(paths::STATUS, REMOTE_TIMEOUT)?;
     let peers: api::Peers = client.get_within(api::paths::PEERS, REMOTE_TIMEOUT)?;
-    let validator = status.status.public_key;
     Ok(NodePeers {
         node: status.node_key(),
-        validator,
+        validator: status.public_key,
         peers: peers.peers,
     })
 }

@@ -124,7 +124,7 @@ pub fn compare_nodes(selection: &Selection, options: ComparisonOptions<'_>) -> R
     let found: Vec<ChainId> = answers
         .iter()
         .flatten()
-        .map(|answer| answer.document.status.chain_id)
+        .map(|answer| answer.status.chain_id)
         .collect();
     let own = selection.has_remotes().then(|| chain_of(&selection.dir));
     let Some(chain) = selection.expected_chain(own.transpose()?.flatten(), &found) else {
@@ -136,7 +136,7 @@ pub fn compare_nodes(selection: &Selection, options: ComparisonOptions<'_>) -> R
     };
     let own_absence = answers
         .first()
-        .and_then(|own| Some(own.as_ref().ok()?.document.absence.clone()));
+        .and_then(|own| Some(own.as_ref().ok()?.status.absence.clone()));
     let (nodes, failures): (Vec<_>, Vec<_>) = (selection.nodes.iter().zip(answers))
         .map(|(node, answer)| to_compare(selection, node, answer, chain))
         .unzip();
@@ -198,11 +198,11 @@ fn to_compare(
 ) -> (NodeToCompare, Option<Failure>) {
     use ComparisonRole::{Selected, Skipped};
     let (why, role, failure) = match answer {
-        Ok(answer) if answer.document.status.chain_id == chain => {
+        Ok(answer) if answer.status.chain_id == chain => {
             return (NodeToCompare::answering(answer, Selected), None);
         }
         Ok(answer) => {
-            let why = other_chain_text(answer.document.status.chain_id, chain);
+            let why = other_chain_text(answer.status.chain_id, chain);
             let message = format!("{} {why}", without_passwords(node.name()));
             (
                 why,
@@ -276,8 +276,8 @@ fn report(comparison: &RootComparison, is_height_given: bool) -> Result<Roots> {
         .help("check the current heights with `tintype status`; old state roots are not kept"));
     }
     let is_not_compared = |judged: &&JudgedNode| {
-        let has_all_spaces = (judged.node.answer.as_ref())
-            .is_ok_and(|answer| answer.document.status.spaces.is_empty());
+        let has_all_spaces =
+            (judged.node.answer.as_ref()).is_ok_and(|answer| answer.status.spaces.is_empty());
         match judged.verdict.result {
             RootVerdict::Differs(_) => false,
             RootVerdict::Unknown {
@@ -323,13 +323,13 @@ fn report(comparison: &RootComparison, is_height_given: bool) -> Result<Roots> {
 }
 
 fn reported_dispute(judged: &JudgedNode) -> Option<String> {
-    let problems = &judged.node.answer.as_ref().ok()?.document.status.problems;
+    let problems = &judged.node.answer.as_ref().ok()?.status.problems;
     let problem = problems.iter().find(|text| text.contains(ANOTHER_ROOT))?;
     Some(format!("{} reports that {problem}", judged.node.name))
 }
 
 fn node_root(judged: &JudgedNode, height: Height) -> Option<NodeRoot> {
-    let status = &judged.node.answer.as_ref().ok()?.document.status;
+    let status = &judged.node.answer.as_ref().ok()?.status;
     let agrees_at = match judged.verdict.result {
         RootVerdict::Agrees(other) if judged.root.is_err() => other.root.map(|root| RootAt {
             height: other.height,

@@ -22,11 +22,13 @@ use crate::{
     output::table::{fields, table},
     text::{
         differences::summary,
-        transaction::{movement_pairs, pairs, receipt_pairs, with_facts, with_failed_facts},
+        transaction::{
+            movement_pairs, pairs, receipt_pairs, with_failed_facts, with_receipt_fields,
+        },
     },
 };
 use client::{
-    Client, Explained, PROGRAM_FAILED_CODE,
+    Client, PROGRAM_FAILED_CODE,
     api::{DryRun, EntryChange, Movement, TransactionAnswer, TransactionFacts},
     get_receipt, paths,
 };
@@ -138,14 +140,14 @@ impl<'a> Submission<'a> {
             if let Some(first) = sender.first_result(key.address(), &operations).transpose() {
                 return self.show(first, &operations, &findings);
             }
-            let answer = sender.dry_run_explained(key, &operations, options)?;
+            let answer = sender.dry_run(key, &operations, options)?;
             return self.show_dry_run(answer, &operations, &findings);
         }
         if args.sign_only {
             signed::print(context, &sender.sign(key, &operations, options)?);
             return Ok(());
         }
-        let sent = sender.send_explained(key, &operations, options);
+        let sent = sender.send(key, &operations, options);
         let shown = self.show(sent, &operations, &findings);
         if context.out.check_written().is_err() {
             sender.keep_last_note();
@@ -155,18 +157,20 @@ impl<'a> Submission<'a> {
 
     fn show_dry_run(
         &self,
-        mut answer: Explained<DryRun>,
+        mut answer: DryRun,
         operations: &[Operation],
         findings: &Findings,
     ) -> Result {
-        let receipt = answer.receipt.take();
-        if receipt.as_ref().is_some_and(|r| r.error.is_some()) {
-            answer.answer.code = Some(PROGRAM_FAILED_CODE.into());
+        let facts = &mut answer.facts;
+        if facts.receipt.as_ref().is_some_and(|r| r.error.is_some()) {
+            answer.code = Some(PROGRAM_FAILED_CODE.into());
         }
-        let mut facts = TransactionFacts::of_user(operations, None, receipt);
+        facts.describe(operations, None);
         facts.failure.clone_from(&answer.code);
-        facts.set_movements(answer.movements.take());
-        let document = with_facts(json!(findings.beside(&answer)), &facts);
+        let movements = facts.movements.take();
+        facts.set_movements(movements);
+        let facts = &answer.facts;
+        let document = with_receipt_fields(json!(findings.beside(&answer)));
         self.context.out.result(&document, || {
             let mut head = vec![("status", dry_run_status(&answer, self.typed.names))];
             head.extend(
@@ -187,14 +191,18 @@ impl<'a> Submission<'a> {
     /// Shows the outcome of a transaction that was sent, with its receipt if it has one.
     pub(crate) fn show(
         &self,
-        sent: client::Result<Explained<TransactionAnswer>>,
+        sent: client::Result<TransactionAnswer>,
         operations: &[Operation],
         findings: &Findings,
     ) -> Result {
-        let answer = &sent.map_err(|error| with_failed_facts(error.into(), operations))?;
-        let mut document = json!(findings.beside(answer));
-        let mut lines = pairs(answer);
-        let mut facts = TransactionFacts::of_user(operations, None, None);
+        let mut answer = sent.map_err(|error| with_failed_facts(error.into(), operations))?;
+        let mut lines = pairs(&answer);
+        // A receipt is shown only after the check below.
+        let mut facts = TransactionFacts {
+            receipt: None,
+            ..answer.facts.clone()
+        };
+        facts.describe(operations, None);
         lines.extend(facts.reference.clone().map(|text| ("reference", text)));
         lines.extend(facts.memo.clone().map(|text| ("memo", text)));
         let is_repeat = answer.repeated == Some(true);
@@ -204,10 +212,10 @@ impl<'a> Submission<'a> {
                 "yes: this is the first result, and nothing was applied twice".into(),
             )
         }));
-        facts.set_movements(self.movements(answer));
+        facts.set_movements(self.movements(&answer));
         lines.extend(movement_pairs(facts.movements.as_deref(), self.typed.names));
         let receipt =
-            (use_programs(operations) && answer.height.is_some()).then(|| self.receipt(answer));
+            (use_programs(operations) && answer.height.is_some()).then(|| self.receipt(&answer));
         if is_repeat
             && matches!(&receipt, Some(Err(why)) if ["not_found", "pruned"].contains(&&*why.code))
         {
@@ -224,16 +232,16 @@ impl<'a> Submission<'a> {
                     format!("do not send it again; see the result with `tintype query tx {id}`");
                 Failure { message, ..failure }
                     .help(help)
-                    .with_details(answer)
+                    .with_details(&answer)
             })?;
-            document["verified"] = verified.into();
+            answer.verified = Some(verified);
             lines.extend(receipt_pairs(&receipt, self.typed.names));
             lines.push(("verified", verdict));
             facts.receipt = Some(receipt);
         }
-        self.context
-            .out
-            .result(&with_facts(document, &facts), || fields(&lines));
+        answer.facts = facts;
+        let document = with_receipt_fields(json!(findings.beside(&answer)));
+        self.context.out.result(&document, || fields(&lines));
         Ok(())
     }
 
@@ -246,11 +254,12 @@ impl<'a> Submission<'a> {
                 .with_min_height(Some(height))
                 .within(MOVEMENTS_TIMEOUT);
             client
-                .get::<Explained<TransactionAnswer>>(&paths::transaction(&id))
+                .get::<TransactionAnswer>(&paths::transaction(&id))
                 .ok()
         };
         ask(self.context.client())
             .or_else(|| ask(self.context.current_client()))?
+            .facts
             .movements
     }
 

@@ -2,14 +2,14 @@
 
 use super::operation::describe;
 use crate::names::Names;
-use client::api::ExtendedDetail;
+use client::api::TransactionDetail;
 
 pub const NO_FAILED_CALLS: &str =
     "warning: failed calls of programs are left out, because the node is of an older release";
 
 /// What a transaction does, in one line.
-pub fn summary(detail: &ExtendedDetail, names: &Names) -> String {
-    let signed = detail.base.content.signed();
+pub fn summary(detail: &TransactionDetail, names: &Names) -> String {
+    let signed = detail.content.signed();
     let operations = signed.iter().flat_map(|one| &one.transaction.operations);
     let operations: Vec<String> = operations.map(|o| describe(o, names)).collect();
     match &detail.facts.failure {

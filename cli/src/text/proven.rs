@@ -1,10 +1,8 @@
 //! What a saved proof says about transactions. `query` writes these fields, and `verify answer`
 //! derives them again from the proof in the file.
 
-use super::transaction::with_facts;
-use client::api::{
-    Block, Extended, Receipt, TransactionContent, TransactionFacts, TransactionStatusKind,
-};
+use super::transaction::with_receipt_fields;
+use client::api::{Block, Receipt, TransactionContent, TransactionFacts, TransactionStatusKind};
 use ledger::{
     block::Header, hash::TxId, meaning::has_unrecognized, state::Code,
     transaction::SignedTransaction,
@@ -45,7 +43,7 @@ impl ProvenTransaction<'_> {
             "index": self.index,
             "sender": content.sender, "nonce": content.nonce, "operations": content.operations,
         });
-        let mut fields = with_facts(fields, &facts);
+        let mut fields = with_receipt_fields(merged(fields, json!(facts)));
         complete_facts(&mut fields, knows_all_operations);
         fields
     }
@@ -61,6 +59,14 @@ impl ProvenTransaction<'_> {
         let (transaction, receipt) = (&self.signed.transaction, self.receipt.cloned());
         TransactionFacts::of(transaction, Some(self.outcome), receipt)
     }
+}
+
+/// One JSON object with the fields of both.
+pub fn merged(mut document: Value, more: Value) -> Value {
+    if let (Some(fields), Value::Object(more)) = (document.as_object_mut(), more) {
+        fields.extend(more);
+    }
+    document
 }
 
 fn complete_facts(document: &mut Value, knows_all_operations: bool) {
@@ -125,7 +131,9 @@ impl<'a> BlockContent<'a> {
         let plain = self.block.transactions_detail.iter().flatten();
         let items = plain.zip(self.transactions()).map(|(detail, proven)| {
             let facts = proven.fact_fields(knows_all_operations(&proven));
-            json!(Extended::new(detail, facts))
+            let mut detail = detail.clone();
+            detail.remove_claims();
+            merged(json!(detail), facts)
         });
         items.collect()
     }

@@ -81,16 +81,9 @@ pub fn event_pairs(
     })
 }
 
-/// The JSON document of a transaction, with its typed fields and those of its receipt.
-pub fn with_facts(mut document: Value, facts: &TransactionFacts) -> Value {
-    if let (Some(fields), Value::Object(typed)) = (document.as_object_mut(), json!(facts)) {
-        fields.extend(typed);
-    }
-    if let Some(receipt) = document
-        .get("receipt")
-        .filter(|_| facts.receipt.is_some())
-        .cloned()
-    {
+/// The JSON document of a transaction, with the fields of its receipt also at the top.
+pub fn with_receipt_fields(mut document: Value) -> Value {
+    if let Some(receipt) = document.get("receipt").cloned() {
         for name in ["result", "fuel", "fee", "events", "calls"] {
             document[name] = receipt[name].clone();
         }
@@ -110,10 +103,12 @@ pub fn with_failed_facts(mut failure: Failure, operations: &[Operation]) -> Fail
         .get("status")
         .is_some_and(|status| status == "failed")
     {
-        let mut facts = TransactionFacts::of_user(operations, None, None);
+        let mut facts = TransactionFacts::default();
+        facts.describe(operations, None);
         facts.failure = Some(failure.code.to_string());
-        let document = with_facts(std::mem::take(&mut failure.details).into(), &facts);
-        failure = failure.with_details(&document);
+        if let Value::Object(fields) = json!(facts) {
+            failure.details.extend(fields);
+        }
     }
     failure
 }

@@ -274,6 +274,8 @@ impl Chain {
         let transactions = committed.block.transactions.iter();
         api::Block {
             transactions_detail: None,
+            sent_transactions: None,
+            next: None,
             height: header.height,
             hash: header.hash(),
             parent: header.parent,
@@ -285,6 +287,23 @@ impl Chain {
             outcomes: Some(committed.outcomes.iter().map(|o| o.code).collect()),
             header,
             certificate: committed.certificate.clone(),
+        }
+    }
+
+    /// The item of `transactions_detail` for the only transaction of this block.
+    pub fn detail(&self, height: usize) -> api::TransactionDetail {
+        let CommittedBlock {
+            block, outcomes, ..
+        } = &self.blocks[height - 1];
+        api::TransactionDetail {
+            id: block.transactions[0].id(),
+            height: block.header.height,
+            index: 0,
+            time: block.header.time,
+            outcome: outcomes[0].code,
+            content: (&block.transactions[0]).into(),
+            facts: api::TransactionFacts::default(),
+            inclusion: None,
         }
     }
 

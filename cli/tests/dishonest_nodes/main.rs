@@ -246,6 +246,49 @@ fn unproven_fields_are_kept_apart() {
     assert_eq!(shown["replaced_by"], json!(null));
 }
 
+#[test]
+fn what_a_transaction_means_is_not_taken_from_the_node() {
+    let world = World::new();
+    let detail = world.chain.detail(2);
+    let line = format!("tx {}", detail.id);
+    let lies = json!({
+        "role": "report", "failure": "LIE", "memo": "LIE", "reference": "LIE", "fee": 424_242,
+        "actions": [{"operation": 0, "kind": "memo", "text": "LIE"}],
+        "receipt": {
+            "id": detail.id, "fuel": 1, "fee": 0, "result": "LIE", "events": [], "calls": [],
+            "error": null, "page": null,
+        },
+    });
+    let node = world.chain.serve(move |target, (_, answer)| {
+        let item = if target.starts_with("/v1/blocks/2") {
+            answer["transactions_detail"] = json!([detail]);
+            answer["sent_transactions"] = 424_242.into();
+            &mut answer["transactions_detail"][0]
+        } else if target.starts_with("/v1/transactions/") {
+            answer["sender"] = json!(detail.content.sender);
+            answer["nonce"] = json!(detail.content.nonce);
+            answer["operations"] = json!(detail.content.operations);
+            answer["transaction"] = json!(detail.content.transaction);
+            answer
+        } else {
+            return;
+        };
+        for (name, lie) in lies.as_object().unwrap() {
+            item[name] = lie.clone();
+        }
+    });
+    for (line, item) in [(&*line, ""), ("block 2", "/transactions_detail/0")] {
+        for option in ["", " --proof"] {
+            let shown = world.shown(&node, &format!("{line}{option}"));
+            let text = shown.to_string();
+            assert!(!text.contains("LIE") && !text.contains(":424242"), "{text}");
+            let item = shown.pointer(item).unwrap();
+            assert_eq!(item["role"], "user", "{text}");
+            assert_eq!(item["failure"], "insufficient_balance", "{text}");
+        }
+    }
+}
+
 /// A dishonest node may simply leave the proof out.
 #[test]
 fn an_unproven_answer_is_shown_only_with_unverified() {

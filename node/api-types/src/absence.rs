@@ -1,78 +1,11 @@
 //! JSON documents about validators that do not vote.
 
-use super::Status;
 use ledger::{
     hash::Address,
     keys::PublicKey,
     units::{Height, Power, TimestampMs},
 };
 use serde::{Deserialize, Serialize};
-
-/// The state of the node, and what it knows about absent validators.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct StatusWithAbsence {
-    #[serde(flatten)]
-    pub status: Status,
-    #[serde(flatten)]
-    pub absence: Absence,
-}
-
-/// The state of the node, what it knows about absent validators, and its time.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct StatusDocument {
-    #[serde(flatten)]
-    pub status: Status,
-    #[serde(flatten)]
-    pub absence: Absence,
-    /// The time on the node's clock, in milliseconds since 1970. Older programs do not give it.
-    #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
-    pub clock: Option<TimestampMs>,
-    /// Number of transactions in the last block that somebody has sent: all but reports of nodes
-    /// and pages of receipts. It is missing until a node has committed a block since its start.
-    #[serde(default)]
-    pub last_block_sent_transactions: Option<u64>,
-    /// Whether the chain accepts only validators and members as peers, as far as the node knows.
-    #[serde(default)]
-    pub private: bool,
-    /// Null unless a signer has the key of this node's validator.
-    #[serde(default)]
-    pub signer: Option<crate::SignerStatus>,
-    /// What an operator can do about `problems` and `alarm`, the least harmful first.
-    #[serde(default)]
-    pub remedies: Vec<crate::Remedy>,
-    /// What an operator may want to know although nothing is wrong, such as a saturated link.
-    #[serde(default)]
-    pub notices: Vec<String>,
-    /// The injected faults that this node applies. Null unless it is a node of a testnet.
-    #[serde(default)]
-    pub faults: Option<Vec<crate::TestnetFault>>,
-}
-
-impl StatusDocument {
-    /// The key that identifies the node. The nodes of one signer share only the validator's.
-    pub fn node_key(&self) -> PublicKey {
-        let of_signer = self.signer.as_ref().map(|signer| signer.node_key);
-        of_signer.unwrap_or(self.status.public_key)
-    }
-
-    pub const fn new(status: Status, absence: Absence, clock: TimestampMs) -> Self {
-        Self {
-            status,
-            absence,
-            clock: Some(clock),
-            last_block_sent_transactions: None,
-            private: false,
-            signer: None,
-            remedies: Vec::new(),
-            notices: Vec::new(),
-            faults: None,
-        }
-    }
-}
 
 /// Who is absent, and what else may fail. Both fields are null if the node does not know.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,6 +1,6 @@
 //! JSON documents of the event stream.
 
-use super::{Snapshot, SyncProgress, TransactionDetail};
+use super::{Receipt, Snapshot, SyncProgress, TransactionDetail, reading};
 use ledger::{
     block::Header,
     hash::{Address, BlockHash, StateRoot, TxId},
@@ -15,7 +15,6 @@ use std::{fmt, str::FromStr};
 #[serde(tag = "event", rename_all = "snake_case")]
 pub enum Event {
     /// A block became final.
-    #[cfg_attr(feature = "schema", schema(value_type = super::ExtendedBlockEvent))]
     Block(BlockEvent),
     /// A snapshot was written to disk.
     Snapshot(Snapshot),
@@ -58,8 +57,15 @@ pub struct BlockEvent {
     pub transaction_ids: Vec<TxId>,
     /// What these transactions do. Only with a filter or `?details=true`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<Vec<super::ExtendedDetail>>))]
     pub details: Option<Vec<TransactionDetail>>,
+    /// Number of transactions that somebody has sent: all but reports of nodes and pages of receipts.
+    #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(required = true))]
+    pub sent_transactions: u64,
+    /// The receipts of the transactions in `details`.
+    #[serde(default, deserialize_with = "reading::lenient")]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub receipts: Vec<Receipt>,
 }
 
 impl BlockEvent {
@@ -74,8 +80,18 @@ impl BlockEvent {
             time: header.time,
             transactions: transaction_ids.len() as u64,
             reports: 0,
+            sent_transactions: transaction_ids.len() as u64,
             transaction_ids,
             details: None,
+            receipts: Vec::new(),
+        }
+    }
+
+    /// Derives `sent_transactions` and the facts of `details` from the other fields.
+    pub fn derive_facts(&mut self) {
+        self.sent_transactions = self.transactions.saturating_sub(self.reports);
+        if let Some(details) = &mut self.details {
+            TransactionDetail::derive_all(details, self.receipts.clone());
         }
     }
 }

@@ -1,16 +1,10 @@
-//! The typed fields of answers, and the one type that adds fields to a released document.
+//! What a transaction means, and what became of it. Lookups, dry runs and lists share these fields.
 //!
-//! Programs construct the released documents, so these cannot get more fields. The types here can
-//! only be written: a client that verifies derives them from the verified bytes, as the node does.
+//! The fields that follow from the signed bytes are written, but never read from a document. A
+//! client derives them from the bytes that it has verified, as the node does.
 
-use super::{
-    BlockEvent, ExtendedAnswer, ExtendedBlockEvent, ExtendedDetail, InclusionProof, Movement,
-    MovementsById, Receipt, TransactionAnswer, TransactionDetail, TransactionStatusKind,
-    programs::exact_json,
-};
+use super::{Movement, Receipt, programs::exact_json, reading};
 use ledger::{
-    block::Header,
-    certificate::Certificate,
     hash::{Address, Hash, TxId},
     keys::PublicKey,
     meaning::{Meaning, Reason, Role, has_unrecognized},
@@ -21,88 +15,50 @@ use ledger::{
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use std::collections::HashMap;
-
-/// A document with further fields in the same JSON object.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub struct Extended<T, F> {
-    #[serde(flatten)]
-    pub base: T,
-    #[serde(flatten)]
-    pub facts: F,
-}
-
-impl<T, F> Extended<T, F> {
-    pub const fn new(base: T, facts: F) -> Self {
-        Self { base, facts }
-    }
-}
-
-/// The description of the API has one schema for both parts, under the name of the document.
-#[cfg(feature = "schema")]
-mod schema {
-    use super::Extended;
-    use std::borrow::Cow;
-    use utoipa::{
-        PartialSchema, ToSchema,
-        openapi::{AllOfBuilder, RefOr, Schema},
-    };
-
-    impl<T: ToSchema, F: ToSchema> PartialSchema for Extended<T, F> {
-        fn schema() -> RefOr<Schema> {
-            let both = AllOfBuilder::new().item(T::schema()).item(F::schema());
-            Schema::AllOf(both.build()).into()
-        }
-    }
-
-    impl<T: ToSchema, F: ToSchema> ToSchema for Extended<T, F> {
-        fn name() -> Cow<'static, str> {
-            T::name()
-        }
-
-        fn schemas(schemas: &mut Vec<(String, RefOr<Schema>)>) {
-            T::schemas(schemas);
-            F::schemas(schemas);
-        }
-    }
-}
 
 /// What a transaction means, and what became of it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct TransactionFacts {
     /// `user`, a node's `report`, a page of `receipts`, a `step`, or the approval of an `upgrade`. Missing if
     /// the answer lacks the transaction's content.
+    #[serde(default, deserialize_with = "reading::ignored")]
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub role: Option<Role>,
     /// Its operations on programs and its approvals, decoded and in order. Missing like `role`.
+    #[serde(default, deserialize_with = "reading::ignored")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub actions: Option<Vec<PlacedAction>>,
     /// The chain applies one transaction with this text for the sender's account.
+    #[serde(default, deserialize_with = "reading::ignored")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub reference: Option<String>,
     /// What its payment is for, if it has a single one. Each memo is also among `actions`.
+    #[serde(default, deserialize_with = "reading::ignored")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub memo: Option<String>,
     /// The error code, only if it has failed. For a failed program this is `program_failed`, where
     /// `code` and `outcome` have the block's `unsound_change`. Likewise, `reference_used` has `already_approved`.
+    #[serde(default, deserialize_with = "reading::ignored")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failure: Option<String>,
     /// Position of the operation that failed, from 0. Missing if none did, or if the node does not
     /// know which: it remembers this only for blocks that it has executed since its start.
+    #[serde(default, deserialize_with = "reading::lenient")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failed_operation: Option<usize>,
     /// What its programs did. An answer to `?wait` has it only if one of them failed.
+    #[serde(default, deserialize_with = "reading::lenient")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub receipt: Option<Receipt>,
     /// Each change of a balance, in order. No proof covers it. Missing like `role`, and if the node
     /// has not executed the block with a version that keeps movements.
+    #[serde(default, deserialize_with = "reading::lenient")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub movements: Option<Vec<Movement>>,
     /// What the sender paid for bytes and fuel. Missing like `movements`.
+    #[serde(default, deserialize_with = "reading::ignored")]
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub fee: Option<Amount>,
@@ -110,81 +66,49 @@ pub struct TransactionFacts {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub last_valid: Option<Height>,
-    /// The proof that its block contains it. Only with `?proof=true`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub inclusion: Option<InclusionProof>,
-    /// The header of its block. Only for a lookup with `?proof=true`.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<Object>))]
-    pub header: Option<Box<Header>>,
-    /// The certificate of that header.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<Object>))]
-    pub certificate: Option<Certificate>,
 }
 
 impl TransactionFacts {
     /// What follows from a transaction, its outcome and its receipt. `code` is `None` if it is in no
     /// block.
     pub fn of(transaction: &Transaction, code: Option<Code>, receipt: Option<Receipt>) -> Self {
-        Self {
-            role: Some(transaction.role()),
-            ..Self::of_user(&transaction.operations, code, receipt)
-        }
+        let mut facts = Self {
+            receipt,
+            ..Self::default()
+        };
+        facts.describe(&transaction.operations, code);
+        facts.role = Some(transaction.role());
+        facts
     }
 
-    /// Like [`Self::of`], for the transaction in which a user sends these operations.
-    pub fn of_user(operations: &[Operation], code: Option<Code>, receipt: Option<Receipt>) -> Self {
+    /// Sets the fields that follow from the operations of a user, their outcome and `receipt`.
+    pub fn describe(&mut self, operations: &[Operation], code: Option<Code>) {
         let actions = operations
             .iter()
             .enumerate()
             .filter_map(|(operation, its)| {
-                let action = TypedAction::of(its.meaning())?;
+                let action = TypedAction::of(&its.meaning())?;
                 Some(PlacedAction { operation, action })
             });
         let payments = operations.iter().filter_map(|one| one.meaning().payment());
-        let has_error = receipt.as_ref().map(|receipt| receipt.error.is_some());
+        let has_single_payment = payments.count() == 1 && !has_unrecognized(operations);
+        let memo = operations.iter().find_map(Operation::memo);
+        let has_error = self.receipt.as_ref().map(|one| one.error.is_some());
         let reason = code.and_then(|code| Reason::of(code, operations, has_error));
-        Self {
-            role: Some(Role::User),
-            actions: Some(actions.collect()),
-            reference: ledger::reference::text_in(operations).map(Into::into),
-            memo: operations
-                .iter()
-                .find_map(Operation::memo)
-                .filter(|_| payments.count() == 1 && !has_unrecognized(operations))
-                .map(Into::into),
-            failure: reason.map(Reason::name),
-            receipt,
-            ..Self::default()
-        }
+        self.role = Some(Role::User);
+        self.actions = Some(actions.collect());
+        self.reference = ledger::reference::text_in(operations).map(Into::into);
+        self.memo = memo.filter(|_| has_single_payment).map(Into::into);
+        self.failure = reason.map(Reason::name);
     }
-}
 
-/// An answer of which nothing more is known.
-impl From<TransactionAnswer> for ExtendedAnswer {
-    fn from(answer: TransactionAnswer) -> Self {
-        let has_failed = answer.status == TransactionStatusKind::Failed;
-        let facts = TransactionFacts {
-            failure: answer.code.clone().filter(|_| has_failed),
-            ..TransactionFacts::default()
+    /// Sets `movements`, and the `fee` that is among them.
+    pub fn set_movements(&mut self, movements: Option<Vec<Movement>>) {
+        let fee = |all: &Vec<Movement>| {
+            let fee = all.iter().rfind(|one| one.is(MovementKind::Fee));
+            fee.map_or(Amount(0), |fee| fee.amount)
         };
-        Self::new(answer, facts)
-    }
-}
-
-impl ExtendedDetail {
-    /// Adds to each transaction its facts, and its receipt if that is among `receipts`.
-    pub fn all(details: Vec<TransactionDetail>, receipts: Vec<Receipt>) -> Vec<Self> {
-        let mut receipts: HashMap<TxId, Receipt> =
-            receipts.into_iter().map(|one| (one.id, one)).collect();
-        let extend = |detail: TransactionDetail| {
-            let (code, receipt) = (Some(detail.outcome), receipts.remove(&detail.id));
-            let signed = detail.content.signed();
-            let facts = signed.map(|one| TransactionFacts::of(&one.transaction, code, receipt));
-            Self::new(detail, facts.unwrap_or_default())
-        };
-        details.into_iter().map(extend).collect()
+        (self.fee, self.movements) = (movements.as_ref().map(fee), movements);
     }
 }
 
@@ -315,8 +239,7 @@ pub enum TypedAction {
 impl TypedAction {
     /// `None` for what an [`Operation`](super::Operation) shows plainly, such as a transfer. Repeating
     /// the values of records would double the size of an answer.
-    #[expect(clippy::needless_pass_by_value, reason = "the signature is released")]
-    pub fn of(meaning: Meaning<'_>) -> Option<Self> {
+    pub fn of(meaning: &Meaning<'_>) -> Option<Self> {
         if let Meaning::Unknown(_) = meaning {
             return Some(Self::Unrecognized);
         }
@@ -328,92 +251,5 @@ impl TypedAction {
             *arguments = arguments.as_str().and_then(exact_json).unwrap_or_default();
         }
         Some(action)
-    }
-}
-
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct BlockFacts {
-    /// Number of transactions that somebody has sent: all but reports of nodes and pages of receipts.
-    pub sent_transactions: u64,
-    /// Takes the place of the block's own field, which describes it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(ignore))]
-    pub transactions_detail: Option<Vec<ExtendedDetail>>,
-    /// Use this as `?from=` to get the next page of `transactions_detail`. Missing on the last page.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub next: Option<u32>,
-}
-
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct BlockEventFacts {
-    /// Number of transactions that somebody has sent: all but reports of nodes and pages of receipts.
-    pub sent_transactions: u64,
-    /// Takes the place of the event's own field, which describes it.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(ignore))]
-    pub details: Option<Vec<ExtendedDetail>>,
-    /// The receipts of the transactions in `details`.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    #[cfg_attr(feature = "schema", schema(required = false))]
-    pub receipts: Vec<Receipt>,
-}
-
-impl ExtendedBlockEvent {
-    /// `receipts` are those of the event's `details`.
-    pub fn of(mut event: BlockEvent, receipts: Vec<Receipt>) -> Self {
-        let details = event.details.take();
-        let facts = BlockEventFacts {
-            sent_transactions: event.transactions.saturating_sub(event.reports),
-            details: details.map(|details| ExtendedDetail::all(details, receipts.clone())),
-            receipts,
-        };
-        Self::new(event, facts)
-    }
-}
-
-/// What some errors say besides their code.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct ErrorFacts {
-    /// With `not_found` for a transaction: no block from this height on has it. An earlier one may.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
-    pub first_height_searched: Option<Height>,
-    /// The transaction that may be committed.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
-    pub id: Option<TxId>,
-    /// `unknown` if the transaction may be committed.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub status: Option<TransactionStatusKind>,
-    /// The last height at which that transaction can be committed.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
-    pub last_valid: Option<Height>,
-}
-
-impl TransactionFacts {
-    /// Sets `movements`, and the `fee` that is among them.
-    pub fn set_movements(&mut self, movements: Option<Vec<Movement>>) {
-        let fee = |all: &Vec<Movement>| {
-            let fee = all.iter().rfind(|one| one.is(MovementKind::Fee));
-            fee.map_or(Amount(0), |fee| fee.amount)
-        };
-        (self.fee, self.movements) = (movements.as_ref().map(fee), movements);
-    }
-}
-
-impl MovementsById {
-    /// Gives each transaction its movements.
-    pub fn add_to(&self, details: &mut [ExtendedDetail]) {
-        for detail in details {
-            let its = self.0.get(&detail.base.id).cloned();
-            detail.facts.set_movements(its);
-        }
     }
 }

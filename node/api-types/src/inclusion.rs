@@ -41,9 +41,16 @@ pub struct ReceiptPageProof {
 
 /// The fields that `?proof=true` adds to the answer about a transaction in a block.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct TransactionProof {
+    /// The proof that its block contains it.
+    #[cfg_attr(feature = "schema", schema(required = false))]
     pub inclusion: InclusionProof,
+    /// The header of its block.
+    #[cfg_attr(feature = "schema", schema(value_type = Object, required = false))]
     pub header: Header,
+    /// The certificate of that header.
+    #[cfg_attr(feature = "schema", schema(value_type = Object, required = false))]
     pub certificate: Certificate,
 }
 

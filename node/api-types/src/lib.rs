@@ -22,11 +22,13 @@ mod past;
 pub mod paths;
 mod pictures;
 mod programs;
+mod reading;
 mod references;
 mod remedies;
 mod snapshots;
 mod state_entries;
 mod states;
+mod status;
 mod sync;
 mod testnet_faults;
 mod time;
@@ -34,40 +36,34 @@ mod to_sign;
 mod transactions;
 mod upgrade;
 
-pub use absence::{
-    Absence, AbsentValidator, FaultTolerance, Outage, Outages, StatusDocument, StatusWithAbsence,
-};
+pub use absence::{Absence, AbsentValidator, FaultTolerance, Outage, Outages};
 pub use attestations::{Attestations, SignedRoot};
 pub use events::{Alarm, BlockEvent, Event, EventPosition, Lagged};
-pub use facts::{
-    BlockEventFacts, BlockFacts, ErrorFacts, Extended, PlacedAction, TransactionFacts, TypedAction,
-};
+pub use facts::{PlacedAction, TransactionFacts, TypedAction};
 pub use inclusion::{InclusionProof, ReceiptPageProof, TransactionProof};
 pub use key_range::{ProvenRecord, RecordRange};
 pub use key_token::KeyToken;
 pub use lists::{Accounts, ListedAccount, ListedSpace, SpaceSummary, Spaces};
 pub use members::{ConnectedPeer, Members, Peers, SignerStatus};
-pub use movements::{AccountMovements, Movement, MovementsById, PlacedMovement};
-pub use network::{ChartSample, Charts, ExtendedNetwork, Network, NetworkFacts, NetworkNode};
+pub use movements::{AccountMovements, Movement, PlacedMovement};
+pub use network::{ChartSample, Charts, Network, NetworkNode};
 pub use nodes::{ListedNode, Nodes};
 pub use operations::{History, Operation, RecordKey, TransactionContent, TransactionDetail};
 pub use past::{HeightRange, PastHeights};
 pub use pictures::{NodePart, Picture, PictureList, PictureTransactions};
-pub use programs::{
-    BlockWithReceipts, CallResult, ExactJson, ProgramError, ProgramEvent, QueryResult, Receipt,
-};
+pub use programs::{CallResult, ExactJson, ProgramError, ProgramEvent, QueryResult, Receipt};
 pub use references::{ChainUnit, Reference};
 pub use remedies::{Remedy, RemedyKind, RemedyValidator};
 pub use snapshots::{FailedSnapshot, Snapshot, SnapshotDetail, SnapshotList, Snapshots};
 pub use state_entries::{EntryChange, decode_entry, entry_name};
 pub use states::{StateParts, StateRange};
+pub use status::{Status, VotesIncluded};
 pub use sync::{Backfill, Origin, SyncProgress};
 pub use testnet_faults::{ChangedBalance, Partition, SlowLink, TestnetFault};
 pub use time::parse_time;
 pub use to_sign::{InvalidOperation, OperationError};
 pub use transactions::{
     DryRun, PendingTransactions, Submission, TransactionAnswer, TransactionStatusKind,
-    WithFailedOperation,
 };
 pub use upgrade::{Upgrade, UpgradeApproval, UpgradeValidator};
 
@@ -75,21 +71,13 @@ use ledger::{
     block::Header,
     certificate::Certificate,
     genesis::Parameters,
-    hash::{Address, BlockHash, ChainId, Hash, StateRoot, TxId},
+    hash::{Address, BlockHash, Hash, StateRoot, TxId},
     keys::PublicKey,
     state::{Code, entries, tree::Place},
     units::{Amount, Height, Nonce, Power, Round, TimestampMs, Version},
     validators::ValidatorSet,
 };
-use serde::{Deserialize, Serialize};
-
-// The documents as nodes send them.
-pub type ExtendedAnswer = Extended<TransactionAnswer, TransactionFacts>;
-pub type ExtendedDryRun = Extended<DryRun, TransactionFacts>;
-pub type ExtendedDetail = Extended<TransactionDetail, TransactionFacts>;
-pub type ExtendedBlock = Extended<Block, BlockFacts>;
-pub type ExtendedBlockEvent = Extended<BlockEvent, BlockEventFacts>;
-pub type ExtendedError = Extended<ErrorBody, ErrorFacts>;
+use serde::{Deserialize, Deserializer, Serialize};
 
 /// Raw bytes, in the description of the API.
 #[derive(Clone, Debug)]
@@ -101,7 +89,6 @@ pub struct Bytes(pub Vec<u8>);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ErrorDocument {
-    #[cfg_attr(feature = "schema", schema(value_type = ExtendedError))]
     pub error: ErrorBody,
     /// With `?proof=true`: the proof that the requested entry does not exist.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -109,7 +96,7 @@ pub struct ErrorDocument {
 }
 
 /// An error, for programs and for people.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ErrorBody {
     /// A stable `snake_case` code.
@@ -119,6 +106,21 @@ pub struct ErrorBody {
     pub message: String,
     /// What to do about it.
     pub help: String,
+    /// With `not_found` for a transaction: no block from this height on has it. An earlier one may.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
+    pub first_height_searched: Option<Height>,
+    /// The transaction that may be committed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
+    pub id: Option<TxId>,
+    /// `unknown` if the transaction may be committed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub status: Option<TransactionStatusKind>,
+    /// The last height at which that transaction can be committed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
+    pub last_valid: Option<Height>,
 }
 
 /// The process is running.
@@ -139,97 +141,6 @@ pub struct Ready {
     /// The last committed height.
     #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
-}
-
-/// The state of the node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct Status {
-    /// The node's name in its configuration.
-    pub name: String,
-    /// Version of the binary.
-    pub version: String,
-    /// The node's public key.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
-    pub public_key: PublicKey,
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
-    pub chain_id: ChainId,
-    pub chain_name: String,
-    /// Whether the node is a validator of the next height.
-    pub validator: bool,
-    /// Whether the node votes. False on a validator that lost its data and does not know yet what it signed before.
-    pub voting: bool,
-    /// Whether the node follows the chain.
-    pub ready: bool,
-    /// The last committed height.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
-    pub height: Height,
-    /// Hash of the last committed block; null at genesis.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
-    pub block_hash: Option<BlockHash>,
-    /// Time of the last committed block, in milliseconds since the Unix epoch; null at genesis.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
-    pub block_time: Option<TimestampMs>,
-    /// State root after the last committed block; null while the node has no state yet.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
-    pub state_root: Option<StateRoot>,
-    /// Transactions in the last committed block.
-    pub last_block_transactions: u64,
-    /// Height of the first block that the node has.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
-    pub earliest_block: Option<Height>,
-    /// Progress of fetching older blocks; null on a node that does not fetch them.
-    #[serde(default)]
-    pub backfill: Option<Backfill>,
-    /// Number of connected peers.
-    pub peers: u64,
-    /// The addresses on which the node listens for peers.
-    pub p2p: Vec<String>,
-    /// Number of pending transactions.
-    pub mempool: u64,
-    /// The latest complete snapshot.
-    pub snapshot: Option<Snapshot>,
-    /// The state that the node started from; null until this is decided.
-    #[serde(default)]
-    pub origin: Option<Origin>,
-    /// Progress of the current sync; null if there is none.
-    pub sync: Option<SyncProgress>,
-    /// The snapshot that the node has fetched in the last minute, with the progress at its end.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub fetched: Option<SyncProgress>,
-    /// The alarm, if this node disagrees with the chain.
-    pub alarm: Option<String>,
-    /// The first height at which another node has a different state. `tintype diff` shows the difference.
-    #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
-    pub disputed: Option<Height>,
-    /// The round in which validators try to agree on the next block. Each failed attempt begins a new one.
-    #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(value_type = u32))]
-    pub round: Round,
-    /// Seconds since the last block became final, if this is longer than an idle chain pauses. `problems` says why.
-    pub stands_still_seconds: Option<u64>,
-    /// What is wrong with this node, one sentence each. For example: it cannot follow the chain, the chain has stopped, this validator's
-    /// votes do not arrive, or its key is used on two machines. Empty if all is well.
-    #[serde(default)]
-    pub problems: Vec<String>,
-    /// Whether this validator's votes reach the others; null on other nodes, and before there are certificates to check.
-    #[serde(default)]
-    pub votes_included: Option<VotesIncluded>,
-    /// The spaces that the node follows, from snapshot to snapshot. Empty if it follows the whole chain.
-    #[serde(default)]
-    pub spaces: Vec<String>,
-}
-
-/// How many recent certificates by other validators include this validator's vote. Some never do, because a certificate needs only the
-/// votes of a quorum.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-pub struct VotesIncluded {
-    /// Number of certificates checked, at most 100.
-    pub certificates: u64,
-    /// Number of these with this validator's vote.
-    pub included: u64,
 }
 
 /// The state that an answer comes from, and the proof of the answer if the client asked for one.
@@ -450,7 +361,7 @@ pub struct Block {
     pub outcomes: Option<Vec<Code>>,
     /// The transactions with their contents. Only with `?details=true`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<Vec<ExtendedDetail>>))]
+    #[serde(deserialize_with = "without_receipts")]
     pub transactions_detail: Option<Vec<TransactionDetail>>,
     /// The complete header. Its hash is the block's hash.
     #[cfg_attr(feature = "schema", schema(value_type = Object))]
@@ -458,6 +369,36 @@ pub struct Block {
     /// The certificate that makes the block final.
     #[cfg_attr(feature = "schema", schema(value_type = Object))]
     pub certificate: Certificate,
+    /// Number of transactions that somebody has sent: all but reports of nodes and pages of receipts.
+    #[serde(default, deserialize_with = "reading::lenient")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = u64, required = true))]
+    pub sent_transactions: Option<u64>,
+    /// Use this as `?from=` to get the next page of `transactions_detail`. Missing on the last page.
+    #[serde(default, deserialize_with = "reading::lenient")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub next: Option<u32>,
+}
+
+impl Block {
+    /// Leaves only what its header proves.
+    pub fn remove_claims(&mut self) {
+        (self.sent_transactions, self.next) = (None, None);
+        for detail in self.transactions_detail.iter_mut().flatten() {
+            detail.remove_claims();
+        }
+    }
+}
+
+/// A block proves its receipts by the pages among its transactions, so the node's copies are dropped.
+fn without_receipts<'de, D: Deserializer<'de>>(
+    field: D,
+) -> Result<Option<Vec<TransactionDetail>>, D::Error> {
+    let mut details = Option::<Vec<TransactionDetail>>::deserialize(field)?;
+    for detail in details.iter_mut().flatten() {
+        detail.facts.receipt = None;
+    }
+    Ok(details)
 }
 
 /// The state root after a height, as this node computed it.

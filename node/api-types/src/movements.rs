@@ -7,7 +7,6 @@ use ledger::{
     units::{Amount, Height, TimestampMs},
 };
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 /// One reason for which balances have changed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,38 +46,6 @@ impl Movement {
     pub fn change_of(&self, account: &Address) -> i128 {
         let part = |side: Option<Address>| i128::from(side == Some(*account));
         i128::from(self.amount.0) * (part(self.to) - part(self.from))
-    }
-}
-
-/// The movements that a node has sent with some transactions. The released documents drop them.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct MovementsById(pub(crate) BTreeMap<TxId, Vec<Movement>>);
-
-impl MovementsById {
-    /// Reads them from the JSON of a history, a block or a block event.
-    pub fn in_answer(json: &[u8]) -> Self {
-        #[derive(Deserialize)]
-        struct Listed {
-            id: TxId,
-            movements: Option<Vec<Movement>>,
-        }
-        #[derive(Deserialize)]
-        struct Block {
-            #[serde(alias = "transactions_detail")]
-            details: Vec<Listed>,
-        }
-        #[derive(Deserialize)]
-        struct History {
-            transactions: Vec<Listed>,
-        }
-        let all = serde_json::from_slice(json).map(|block: Block| block.details);
-        let all = all.or_else(|_| serde_json::from_slice(json).map(|h: History| h.transactions));
-        let known = |one: Listed| Some((one.id, one.movements?));
-        Self(all.into_iter().flatten().filter_map(known).collect())
-    }
-
-    pub fn append(&mut self, mut other: Self) {
-        self.0.append(&mut other.0);
     }
 }
 

@@ -6,27 +6,18 @@ use ledger::{
     units::{Height, TimestampMs},
 };
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The nodes of a testnet, and those that the operator named with `tintype remote add`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Network {
     pub nodes: Vec<NetworkNode>,
-}
-
-/// What `/v1/network` says besides [`Network`].
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
-pub struct NetworkFacts {
     /// In a testnet, the addresses of up to 256 client keys by their names.
-    #[serde(default, skip_serializing_if = "std::collections::BTreeMap::is_empty")]
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[cfg_attr(feature = "schema", schema(value_type = Object, required = false))]
-    pub accounts: std::collections::BTreeMap<String, Address>,
+    pub accounts: BTreeMap<String, Address>,
 }
-
-/// The whole answer of `/v1/network`.
-pub type ExtendedNetwork = super::Extended<Network, NetworkFacts>;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]

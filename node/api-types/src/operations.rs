@@ -1,5 +1,6 @@
 //! What transactions do, as JSON.
 
+use super::{InclusionProof, Receipt, TransactionFacts};
 use ledger::{
     genesis::Parameters,
     hash::{Address, TxId},
@@ -11,6 +12,7 @@ use ledger::{
     units::{Amount, Height, Nonce, Power, TimestampMs, Version},
 };
 use serde::{Deserialize, Serialize};
+use std::collections::HashMap;
 
 /// An operation of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -247,6 +249,39 @@ pub struct TransactionDetail {
     pub outcome: Code,
     #[serde(flatten)]
     pub content: TransactionContent,
+    #[serde(flatten)]
+    #[cfg_attr(feature = "schema", schema(inline))]
+    pub facts: TransactionFacts,
+    /// The proof that its block contains it. Only in a history with `?proof=true`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inclusion: Option<InclusionProof>,
+}
+
+impl TransactionDetail {
+    /// Leaves only what the transaction's block proves.
+    pub fn remove_claims(&mut self) {
+        (self.facts, self.inclusion) = (TransactionFacts::default(), None);
+    }
+
+    /// Derives the facts from the signed bytes, the outcome and `receipt`. Of what a node has
+    /// claimed, only the movements remain.
+    pub fn derive_facts(&mut self, receipt: Option<Receipt>) {
+        let movements = self.facts.movements.take();
+        self.remove_claims();
+        if let Some(signed) = self.content.signed() {
+            self.facts = TransactionFacts::of(&signed.transaction, Some(self.outcome), receipt);
+        }
+        self.facts.set_movements(movements);
+    }
+
+    /// Calls [`Self::derive_facts`] for each, with its receipt if that is among `receipts`.
+    pub fn derive_all(details: &mut [Self], receipts: Vec<Receipt>) {
+        let mut receipts: HashMap<TxId, Receipt> =
+            receipts.into_iter().map(|one| (one.id, one)).collect();
+        for detail in details {
+            detail.derive_facts(receipts.remove(&detail.id));
+        }
+    }
 }
 
 /// A part of the history of an account, a space or a record.
@@ -254,7 +289,6 @@ pub struct TransactionDetail {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct History {
     /// The transactions, newest first.
-    #[cfg_attr(feature = "schema", schema(value_type = Vec<super::ExtendedDetail>))]
     pub transactions: Vec<TransactionDetail>,
     /// Use this as `?before=` to get the next page; null on the last page.
     pub next: Option<String>,

@@ -1,6 +1,5 @@
 //! JSON documents about programs: receipts, and the answers to queries.
 
-use super::BlockEvent;
 use ledger::{
     hash::{Address, StateRoot, TxId},
     program::receipt,
@@ -285,17 +284,6 @@ impl QueryResult {
             exact: shown.exact,
         }
     }
-}
-
-/// A block event with one more field in the same JSON object.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "event", rename = "block")]
-pub struct BlockWithReceipts {
-    #[serde(flatten)]
-    pub block: BlockEvent,
-    /// The receipts of the transactions in `details`.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub receipts: Vec<Receipt>,
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! JSON documents about submitted transactions.
 
-use super::{EntryChange, Receipt, TransactionContent};
+use super::{EntryChange, TransactionContent, TransactionFacts, TransactionProof};
 use ledger::{
     hash::{BlockHash, StateRoot, TxId},
     units::Height,
@@ -60,9 +60,50 @@ pub struct TransactionAnswer {
     /// What the transaction does, if the node has it. Not with `?wait`.
     #[serde(flatten, default, skip_serializing_if = "Option::is_none")]
     pub content: Option<TransactionContent>,
+    #[serde(flatten)]
+    #[cfg_attr(feature = "schema", schema(inline))]
+    pub facts: TransactionFacts,
+    /// Only for a lookup with `?proof=true`, if the transaction is in a block that the node has.
+    #[serde(flatten, default, skip_serializing_if = "Option::is_none")]
+    pub proof: Option<Box<TransactionProof>>,
+    /// Only from a sender: whether this is the result of an earlier call, and nothing was done
+    /// twice. A call with a reference always has it.
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub repeated: Option<bool>,
+    /// Only from a sender, for a result in a block: whether its proof leads to a genesis that the
+    /// caller has given.
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub verified: Option<bool>,
 }
 
 impl TransactionAnswer {
+    pub fn new(id: TxId, status: TransactionStatusKind, message: impl Into<String>) -> Self {
+        Self {
+            id: Some(id),
+            status,
+            code: None,
+            message: message.into(),
+            help: None,
+            replaced_by: None,
+            height: None,
+            block_hash: None,
+            state_root: None,
+            index: None,
+            elapsed_ms: None,
+            content: None,
+            facts: TransactionFacts::default(),
+            proof: None,
+            repeated: None,
+            verified: None,
+        }
+    }
+
+    /// The error code, if the transaction has failed.
+    pub fn failure_code(&self) -> Option<String> {
+        let has_failed = self.status == TransactionStatusKind::Failed;
+        self.code.clone().filter(|_| has_failed)
+    }
+
     /// Whether the transaction is in no block and will be in none unless it is sent again.
     pub fn is_rejected(&self) -> bool {
         self.status == TransactionStatusKind::Failed && self.height.is_none()
@@ -95,15 +136,6 @@ impl TransactionAnswer {
             None => retry.into(),
         });
     }
-
-    /// The answer without its `help`, for errors that have this text in a field of their own.
-    #[must_use]
-    pub fn without_help(&self) -> Self {
-        Self {
-            help: None,
-            ..self.clone()
-        }
-    }
 }
 
 /// Transactions that wait for a block.
@@ -111,7 +143,6 @@ impl TransactionAnswer {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct PendingTransactions {
     /// A page of them with what they do, oldest first.
-    #[cfg_attr(feature = "schema", schema(value_type = Vec<super::ExtendedAnswer>))]
     pub transactions: Vec<TransactionAnswer>,
     /// The number of all transactions that wait at this node.
     pub total: u64,
@@ -138,42 +169,9 @@ pub struct DryRun {
     pub help: Option<String>,
     /// The entries that would change.
     pub changes: Vec<EntryChange>,
-}
-
-/// A [`TransactionAnswer`] or a [`DryRun`] with more fields in the same JSON object. It is here for
-/// released programs: nodes answer with [`Extended`](super::Extended).
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct WithFailedOperation<T> {
     #[serde(flatten)]
-    pub answer: T,
-    /// Position of the operation that failed, from 0. `None` if none did, or if the node does not
-    /// know which. No proof covers it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub failed_operation: Option<usize>,
-    /// What its programs did. An answer to `?wait` has it only if one of them failed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub receipt: Option<Receipt>,
-    /// The last height at which a pending or unknown transaction can be committed.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub last_valid: Option<Height>,
-}
-
-impl<T> WithFailedOperation<T> {
-    pub const fn new(answer: T, failed_operation: Option<usize>) -> Self {
-        Self {
-            answer,
-            failed_operation,
-            receipt: None,
-            last_valid: None,
-        }
-    }
-}
-
-impl<T> From<T> for WithFailedOperation<T> {
-    fn from(answer: T) -> Self {
-        Self::new(answer, None)
-    }
+    #[cfg_attr(feature = "schema", schema(inline))]
+    pub facts: TransactionFacts,
 }
 
 /// A transaction to submit.

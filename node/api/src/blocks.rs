@@ -4,10 +4,7 @@ use super::{
     error::{ApiError, ApiResult, Json},
     extract::{self, AttestationsQuery, Call, HASH_DIGITS, LightQuery, NoQuery},
     page_size, past,
-    types::{
-        self, BlockFacts, ExtendedBlock, ExtendedDetail, Receipt, TransactionContent,
-        TransactionDetail,
-    },
+    types::{self, Receipt, TransactionContent, TransactionDetail, TransactionFacts},
 };
 use crate::handle::{BlockName, NodeView, ReadError, light_block_or_later};
 use ledger::{
@@ -28,10 +25,10 @@ pub(super) struct DetailsQuery {
 #[utoipa::path(get, path = types::paths::BLOCK, tag = "chain", summary = "Show a block",
     params(("name" = String, Path, description = "A height, 8 or more hex digits of a hash, or `latest`", pattern = "^([0-9]+|latest|(0[xX])?[0-9a-fA-F]{8,64})$"), DetailsQuery),
     responses(
-        (status = 200, description = "The block", body = ExtendedBlock),
+        (status = 200, description = "The block", body = types::Block),
         (status = "4XX", description = "The request is invalid, nothing was found, or the node no longer keeps it", body = types::ErrorDocument),
     ))]
-pub(super) fn block(node: &dyn NodeView, call: &Call) -> ApiResult<ExtendedBlock> {
+pub(super) fn block(node: &dyn NodeView, call: &Call) -> ApiResult<types::Block> {
     let (name, DetailsQuery { details, from }) = call.named()?;
     if from.is_some() && !details {
         let message = "`from` has no effect without details";
@@ -40,19 +37,19 @@ pub(super) fn block(node: &dyn NodeView, call: &Call) -> ApiResult<ExtendedBlock
     let committed = named(name, |name| past::block(node, name));
     let committed = committed.map_err(|error| with_searched_blocks(node, name, error))?;
     let all = &committed.block.transactions;
-    let mut facts = BlockFacts::default();
     let sent = all.iter().filter(|one| !one.transaction.is_made_by_node());
-    facts.sent_transactions = sent.count() as u64;
+    let sent_transactions = Some(sent.count() as u64);
+    let (mut transactions_detail, mut next) = (None, None);
     if details {
         let first = from.unwrap_or(0) as usize;
         let indexes = Vec::from_iter((0..).take(all.len()).skip(first));
-        let mut details = extended_details(node, &committed, &indexes);
+        let mut details = details_with_facts(node, &committed, &indexes);
         if from.is_none() {
             page_size::check_whole(&details, "from=0")?;
         } else if page_size::cut(&mut details) {
-            facts.next = indexes.get(details.len()).copied();
+            next = indexes.get(details.len()).copied();
         }
-        facts.transactions_detail = Some(details);
+        transactions_detail = Some(details);
     }
     let CommittedBlock {
         block,
@@ -60,7 +57,7 @@ pub(super) fn block(node: &dyn NodeView, call: &Call) -> ApiResult<ExtendedBlock
         outcomes,
     } = committed;
     let header = block.header;
-    let block = types::Block {
+    Ok(Json(types::Block {
         height: header.height,
         hash: header.hash(),
         parent: header.parent,
@@ -74,11 +71,12 @@ pub(super) fn block(node: &dyn NodeView, call: &Call) -> ApiResult<ExtendedBlock
             .map(|signed| transaction_id(header.protocol_version, signed))
             .collect(),
         outcomes: Some(outcomes.iter().map(|outcome| outcome.code).collect()),
-        transactions_detail: None,
+        transactions_detail,
         header,
         certificate,
-    };
-    Ok(Json(ExtendedBlock::new(block, facts)))
+        sent_transactions,
+        next,
+    }))
 }
 
 /// A node that does not know a hash may lack its block.
@@ -101,14 +99,15 @@ fn with_searched_blocks(node: &dyn NodeView, name: &str, error: ApiError) -> Api
 }
 
 /// Describes the transactions at these positions in a block, with their facts and receipts.
-pub(super) fn extended_details(
+pub(super) fn details_with_facts(
     node: &dyn NodeView,
     block: &CommittedBlock,
     indexes: &[u32],
-) -> Vec<ExtendedDetail> {
+) -> Vec<TransactionDetail> {
     let details = indexes.iter().filter_map(|index| detail(block, *index));
     let receipts = Receipt::all_in(&block.block.transactions, indexes);
-    let mut details = ExtendedDetail::all(details.collect(), receipts);
+    let mut details = Vec::from_iter(details);
+    TransactionDetail::derive_all(&mut details, receipts);
     add_movements(node, block, &mut details);
     details
 }
@@ -129,11 +128,11 @@ pub(super) fn movements_of(
 pub(super) fn add_movements(
     node: &dyn NodeView,
     block: &CommittedBlock,
-    all: &mut [ExtendedDetail],
+    all: &mut [TransactionDetail],
 ) {
     let stored = node.movements(&block.block.header);
     for detail in all {
-        let its = movements_of(block, stored.as_ref(), detail.base.index);
+        let its = movements_of(block, stored.as_ref(), detail.index);
         detail.facts.set_movements(its);
     }
 }
@@ -149,6 +148,8 @@ pub(super) fn detail(block: &CommittedBlock, index: u32) -> Option<TransactionDe
         time: header.time,
         outcome: block.outcomes.get(at)?.code,
         content: TransactionContent::in_protocol(header.protocol_version, signed),
+        facts: TransactionFacts::default(),
+        inclusion: None,
     })
 }
 

@@ -2,7 +2,7 @@
 
 use super::{
     codes::{self, ErrorCode},
-    types::{ErrorBody, ErrorFacts, ExtendedError, StateProof, TransactionStatusKind},
+    types::{ErrorBody, ErrorDocument, StateProof, TransactionStatusKind},
 };
 use crate::handle::{ReadError, Refusal};
 use axum::{
@@ -20,15 +20,7 @@ use ledger::{
 #[derive(Clone, Debug)]
 pub(super) struct ApiError {
     status: StatusCode,
-    document: Box<SentError>,
-}
-
-/// [`ErrorDocument`](super::types::ErrorDocument), with the fields that it has no room for.
-#[derive(Clone, Debug, serde::Serialize)]
-struct SentError {
-    error: ExtendedError,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    absence: Option<StateProof>,
+    document: Box<ErrorDocument>,
 }
 
 pub(super) type ApiResult<T> = Result<Json<T>, ApiError>;
@@ -57,18 +49,16 @@ impl ApiError {
         message: impl Into<String>,
         help: impl Into<String>,
     ) -> Self {
-        let code = code.to_owned();
-        let message = message.into();
-        let help = help.into();
         let error = ErrorBody {
-            code,
-            message,
-            help,
+            code: code.to_owned(),
+            message: message.into(),
+            help: help.into(),
+            ..ErrorBody::default()
         };
         Self {
             status,
-            document: Box::new(SentError {
-                error: ExtendedError::new(error, ErrorFacts::default()),
+            document: Box::new(ErrorDocument {
+                error,
                 absence: None,
             }),
         }
@@ -112,30 +102,30 @@ impl ApiError {
     }
 
     pub(super) fn is_not_found(&self) -> bool {
-        self.document.error.base.code == "not_found"
+        self.document.error.code == "not_found"
     }
 
     pub(super) fn with_help(mut self, help: String) -> Self {
-        self.document.error.base.help = help;
+        self.document.error.help = help;
         self
     }
 
     pub(super) fn with_first_height_searched(mut self, height: Height) -> Self {
-        self.document.error.facts.first_height_searched = Some(height);
+        self.document.error.first_height_searched = Some(height);
         self
     }
 
     /// Says that a transaction may be committed in spite of this error.
     pub(super) fn with_undecided(mut self, id: Option<TxId>, last_valid: Option<Height>) -> Self {
-        let facts = &mut self.document.error.facts;
-        (facts.id, facts.last_valid) = (id, last_valid);
-        facts.status = Some(TransactionStatusKind::Unknown);
+        let error = &mut self.document.error;
+        (error.id, error.last_valid) = (id, last_valid);
+        error.status = Some(TransactionStatusKind::Unknown);
         self
     }
 
     /// Adds a proof that the requested entry does not exist.
     pub(super) fn with_absence(mut self, state_proof: StateProof) -> Self {
-        self.document.absence = Some(state_proof);
+        self.document.absence = Some(Box::new(state_proof));
         self
     }
 }

@@ -11,8 +11,8 @@
 
 pub use crate::tasks::BoxFuture;
 pub use api_types::{
-    Absence, Backfill, ChartSample, Event, FailedSnapshot, Origin, Outages, Snapshot, SnapshotList,
-    Status, SyncProgress, Upgrade, VotesIncluded,
+    Backfill, ChartSample, Event, FailedSnapshot, Origin, Outages, Snapshot, SnapshotList, Status,
+    SyncProgress, Upgrade, VotesIncluded,
 };
 use ledger::{
     block::{CertifiedHeader, CommittedBlock, Header},
@@ -146,21 +146,15 @@ pub trait Backend: Send + Sync + 'static {
     fn is_private(&self) -> bool;
     /// Whether this is the key of a validator or a member, by the newest state.
     fn is_member(&self, key: &PublicKey) -> bool;
-    /// `None` if this node has its key itself.
-    fn signer(&self) -> Option<api_types::SignerStatus>;
     /// How long ago the newest vote of another validator arrived.
     fn last_vote_age(&self, validator: &PublicKey) -> Option<Duration>;
     /// The newest attestation of each validator, up to `height`.
     fn attestations(&self, height: Height) -> Vec<Attestation>;
-    /// `None` unless this node belongs to a testnet.
-    fn faults(&self) -> Option<Vec<api_types::TestnetFault>>;
     /// Why nothing that this node has of the chain may be served: the chain has left its branch, or
     /// the node has lost blocks that it has confirmed.
     fn why_abandoned(&self) -> Option<String>;
     /// Samples of the last hour, oldest first.
     fn charts(&self) -> Vec<ChartSample>;
-    /// Which validators are absent, if this node knows.
-    fn absence(&self) -> Absence;
     /// The times in which this node has seen validators absent.
     fn outages(&self) -> Outages;
     /// Returns a receiver for all events from now on.
@@ -184,10 +178,6 @@ pub trait NodeView: StateReader {
     fn status(&self) -> Status;
     fn peers(&self) -> api_types::Peers;
     fn nodes(&self) -> api_types::Nodes;
-    fn remedies(&self) -> Vec<api_types::Remedy>;
-    fn notices(&self) -> Vec<String>;
-    /// How many transactions of the last block users have sent, if this run has committed it.
-    fn sent_transactions(&self) -> Option<u64>;
     /// All metrics in Prometheus's text format.
     fn metrics(&self) -> String;
 }

@@ -1,43 +1,31 @@
 //! The transactions of an account, a space or a record, newest first.
 
 use super::{
-    blocks::extended_details,
+    blocks::details_with_facts,
     error::{ApiError, ApiResult, Json},
     extract::{Call, HistoryQuery, shortened},
     inclusion::BlockProofs,
     page_size::PageSize,
     past, query,
-    types::{self, ExtendedDetail},
+    types::{self, History, TransactionDetail},
 };
 use crate::handle::{BlockName, HistoryPage, NodeView, Position};
 use ledger::{
     block::CertifiedHeader,
     state::{entries::Key, failed_calls},
-    units::Height,
 };
 
 const TRANSACTIONS_DEFAULT: u64 = 20;
 /// Most transactions on a page. Each may need a block to be read.
 const TRANSACTIONS_MAX: u64 = 100;
 
-/// [`types::History`], with the fields that its released items have no room for.
-#[derive(serde::Serialize)]
-pub(super) struct Page {
-    transactions: Vec<ExtendedDetail>,
-    next: Option<String>,
-    from_height: Height,
-    to_height: Height,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    headers: Vec<CertifiedHeader>,
-}
-
 #[utoipa::path(get, path = types::paths::ACCOUNT_HISTORY, tag = "transactions", summary = "Show what an account sent and received",
     params(("address" = String, Path, description = "The address, as for the account itself", pattern = "^((0[xX])?[0-9a-fA-F]{8,64}|[tT]{2}1[0-9a-zA-Z]{58})$"), HistoryQuery),
     responses(
-        (status = 200, description = "The transactions that the account sent, and the transfers that it received", body = types::History),
+        (status = 200, description = "The transactions that the account sent, and the transfers that it received", body = History),
         (status = "4XX", description = "The request is invalid, or the node keeps no history", body = types::ErrorDocument),
     ))]
-pub(super) fn account(node: &dyn NodeView, call: &Call) -> ApiResult<Page> {
+pub(super) fn account(node: &dyn NodeView, call: &Call) -> ApiResult<History> {
     let (address, page) = call.named()?;
     let address = query::address(node.genesis(), address)?;
     history(node, &Key::Account(address), &page)
@@ -46,10 +34,10 @@ pub(super) fn account(node: &dyn NodeView, call: &Call) -> ApiResult<Page> {
 #[utoipa::path(get, path = types::paths::SPACE_HISTORY, tag = "transactions", summary = "Show who changed what in a space",
     params(("space" = String, Path, description = "Name of the space", min_length = 1, max_length = 64), HistoryQuery),
     responses(
-        (status = 200, description = "The transactions that changed something in the space", body = types::History),
+        (status = 200, description = "The transactions that changed something in the space", body = History),
         (status = "4XX", description = "The request is invalid, or the node keeps no history", body = types::ErrorDocument),
     ))]
-pub(super) fn space(node: &dyn NodeView, call: &Call) -> ApiResult<Page> {
+pub(super) fn space(node: &dyn NodeView, call: &Call) -> ApiResult<History> {
     let (space, page) = call.in_space()?;
     history(node, &Key::Space(space), &page)
 }
@@ -58,16 +46,16 @@ pub(super) fn space(node: &dyn NodeView, call: &Call) -> ApiResult<Page> {
     params(("space" = String, Path, description = "Name of the space", min_length = 1, max_length = 64),
         ("key" = String, Path, description = "Key of the record: any bytes, percent-encoded"), HistoryQuery),
     responses(
-        (status = 200, description = "The transactions that wrote or deleted the record", body = types::History),
+        (status = 200, description = "The transactions that wrote or deleted the record", body = History),
         (status = "4XX", description = "The request is invalid, or the node keeps no history", body = types::ErrorDocument),
     ))]
-pub(super) fn record(node: &dyn NodeView, call: &Call) -> ApiResult<Page> {
+pub(super) fn record(node: &dyn NodeView, call: &Call) -> ApiResult<History> {
     let (space, page) = call.in_space()?;
     let key = call.record_key()?;
     history(node, &Key::Record { space, key }, &page)
 }
 
-fn history(node: &dyn NodeView, subject: &Key, page: &HistoryQuery) -> ApiResult<Page> {
+fn history(node: &dyn NodeView, subject: &Key, page: &HistoryQuery) -> ApiResult<History> {
     let limit = page.limit.unwrap_or(TRANSACTIONS_DEFAULT);
     if !(1..=TRANSACTIONS_MAX).contains(&limit) {
         let message = format!("a page cannot have {limit} transactions");
@@ -93,11 +81,11 @@ fn history(node: &dyn NodeView, subject: &Key, page: &HistoryQuery) -> ApiResult
     let (transactions, headers) = details(node, &page.positions, proof)?;
     let is_cut = |last: &Position| page.positions.last() != Some(last);
     let last = transactions.last().map(|last| Position {
-        height: last.base.height,
-        index: last.base.index,
+        height: last.height,
+        index: last.index,
     });
     let next = last.filter(is_cut).or(page.next);
-    Ok(Json(Page {
+    Ok(Json(History {
         transactions,
         next: next.map(|at| format!("{}-{}", at.height, at.index)),
         from_height: page.from,
@@ -139,7 +127,7 @@ fn details(
     node: &dyn NodeView,
     positions: &[Position],
     proof: bool,
-) -> Result<(Vec<ExtendedDetail>, Vec<CertifiedHeader>), ApiError> {
+) -> Result<(Vec<TransactionDetail>, Vec<CertifiedHeader>), ApiError> {
     let mut headers = Vec::new();
     let mut details = Vec::with_capacity(positions.len());
     let mut size = PageSize::default();
@@ -154,9 +142,9 @@ fn details(
             size.add(&proofs.certified);
             headers.push(proofs.certified.clone());
         }
-        for mut detail in extended_details(node, &block, &indexes) {
-            let index = detail.base.index;
-            detail.facts.inclusion = proofs.as_ref().and_then(|all| all.inclusion(index));
+        for mut detail in details_with_facts(node, &block, &indexes) {
+            let index = detail.index;
+            detail.inclusion = proofs.as_ref().and_then(|all| all.inclusion(index));
             size.add(&detail);
             details.push(detail);
             if size.is_full() {

@@ -5,7 +5,7 @@
 
 use super::{
     past,
-    types::{ExtendedAnswer, InclusionProof, ReceiptPageProof},
+    types::{InclusionProof, ReceiptPageProof, TransactionAnswer, TransactionProof},
 };
 use crate::handle::{BlockName, NodeView};
 use ledger::{
@@ -87,10 +87,14 @@ impl BlockProofs {
         Some(InclusionProof::new(&self.tree.path(index)?, outcome))
     }
 
-    fn add_to(&self, answer: &mut ExtendedAnswer) {
-        answer.facts.inclusion = answer.base.index.and_then(|index| self.inclusion(index));
-        answer.facts.header = Some(Box::new(self.certified.header.clone()));
-        answer.facts.certificate = Some(self.certified.certificate.clone());
+    fn add_to(&self, answer: &mut TransactionAnswer) {
+        if let Some(inclusion) = answer.index.and_then(|index| self.inclusion(index)) {
+            answer.proof = Some(Box::new(TransactionProof {
+                inclusion,
+                header: self.certified.header.clone(),
+                certificate: self.certified.certificate.clone(),
+            }));
+        }
     }
 }
 
@@ -103,8 +107,8 @@ pub(super) struct RecentTrees(Mutex<VecDeque<(BlockHash, TreeSlot)>>);
 
 impl RecentTrees {
     /// Adds the proof to an answer if that needs no block to be read. Returns whether it did.
-    pub fn try_prove(&self, answer: &mut ExtendedAnswer) -> bool {
-        let slot = answer.base.block_hash.map(|hash| self.slot(hash));
+    pub fn try_prove(&self, answer: &mut TransactionAnswer) -> bool {
+        let slot = answer.block_hash.map(|hash| self.slot(hash));
         let Some(Some(proofs)) = slot.as_ref().and_then(|slot| slot.get()) else {
             return false;
         };
@@ -113,8 +117,8 @@ impl RecentTrees {
     }
 
     /// Adds the proof to an answer about a transaction in a block, if the node has that block.
-    pub fn prove(&self, node: &dyn NodeView, answer: &mut ExtendedAnswer) {
-        let (Some(height), Some(hash)) = (answer.base.height, answer.base.block_hash) else {
+    pub fn prove(&self, node: &dyn NodeView, answer: &mut TransactionAnswer) {
+        let (Some(height), Some(hash)) = (answer.height, answer.block_hash) else {
             return;
         };
         let read = || {

@@ -100,20 +100,13 @@ pub(super) fn metrics(node: &dyn NodeView, _: &Call) -> Result<Response, ApiErro
 }
 
 #[utoipa::path(get, path = types::paths::STATUS, tag = "node", summary = "Show the state of the node", responses(
-    (status = 200, description = "The state of the node", body = types::StatusDocument),
+    (status = 200, description = "The state of the node", body = types::Status),
 ))]
-pub(super) fn status(node: &dyn NodeView, call: &Call) -> ApiResult<types::StatusDocument> {
+pub(super) fn status(node: &dyn NodeView, call: &Call) -> ApiResult<types::Status> {
     let NoQuery {} = call.query()?;
-    let status = node.status();
-    let absence = node.backend().absence();
-    let mut document = types::StatusDocument::new(status, absence, super::access::now());
-    document.last_block_sent_transactions = node.sent_transactions();
-    document.private = node.backend().is_private();
-    document.signer = node.backend().signer();
-    document.remedies = node.remedies();
-    document.notices = node.notices();
-    document.faults = node.backend().faults();
-    Ok(Json(document))
+    let mut status = node.status();
+    status.clock = Some(super::access::now());
+    Ok(Json(status))
 }
 
 #[utoipa::path(get, path = types::paths::OUTAGES, tag = "node", summary = "List the times in which validators were absent", responses(
@@ -125,9 +118,9 @@ pub(super) fn outages(node: &dyn NodeView, call: &Call) -> ApiResult<types::Outa
 }
 
 #[utoipa::path(get, path = types::paths::NETWORK, tag = "node", summary = "List the other nodes", responses(
-    (status = 200, description = "The nodes of a testnet, and the node's remotes. Their pages can use this API", body = types::ExtendedNetwork),
+    (status = 200, description = "The nodes of a testnet, and the node's remotes. Their pages can use this API", body = types::Network),
 ))]
-pub(super) fn network(node: &dyn NodeView, call: &Call) -> ApiResult<types::ExtendedNetwork> {
+pub(super) fn network(node: &dyn NodeView, call: &Call) -> ApiResult<types::Network> {
     let NoQuery {} = call.query()?;
     let mut nodes = call.api.config.testnet.nodes().to_vec();
     nodes.retain(|other| !call.api.config.hides_remotes || may_see(call, &other.http));
@@ -137,9 +130,8 @@ pub(super) fn network(node: &dyn NodeView, call: &Call) -> ApiResult<types::Exte
             .public_key
             .and_then(|key| node.backend().is_connected(&key));
     }
-    let mut facts = types::NetworkFacts::default();
-    facts.accounts = (*call.api.config.testnet.accounts()).clone();
-    Ok(Json(types::Extended::new(types::Network { nodes }, facts)))
+    let accounts = (*call.api.config.testnet.accounts()).clone();
+    Ok(Json(types::Network { nodes, accounts }))
 }
 
 #[utoipa::path(get, path = types::paths::PEERS, tag = "node", summary = "List the connected peers", responses(

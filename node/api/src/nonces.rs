@@ -8,7 +8,7 @@ use super::{
     error::{ApiError, ApiResult, Json},
     extract::{Call, ProofQuery, shortened},
     query, transactions,
-    types::{self, ExtendedAnswer},
+    types::{self, TransactionAnswer},
 };
 use crate::handle::{BlockName, ChainReader, NodeView, Position, ReadError};
 use ledger::{
@@ -26,10 +26,10 @@ const TRANSACTIONS_MAX: usize = 1 << 20;
     params(("address" = String, Path, description = "The address, as for the account itself", pattern = "^((0[xX])?[0-9a-fA-F]{8,64}|[tT]{2}1[0-9a-zA-Z]{58})$"),
         ("nonce" = u64, Path, description = "The nonce"), ProofQuery),
     responses(
-        (status = 200, description = "The transaction, as in a lookup by its id", body = ExtendedAnswer),
+        (status = 200, description = "The transaction, as in a lookup by its id", body = TransactionAnswer),
         (status = "4XX", description = "The request is invalid, the nonce is unused, or the node has not found its block", body = types::ErrorDocument),
     ))]
-pub(super) fn lookup(node: &dyn NodeView, call: &Call) -> ApiResult<ExtendedAnswer> {
+pub(super) fn lookup(node: &dyn NodeView, call: &Call) -> ApiResult<TransactionAnswer> {
     let account = query::address(node.genesis(), &call.text_at(2)?)?;
     let text = call.text_at(4)?;
     let nonce: Nonce = text.parse().map_err(|_| {

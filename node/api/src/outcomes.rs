@@ -6,8 +6,7 @@ use super::{
     codes::{self, ErrorCode},
     slots::Client,
     types::{
-        ExtendedAnswer, Receipt, TransactionAnswer, TransactionContent, TransactionFacts,
-        TransactionStatusKind,
+        Receipt, TransactionAnswer, TransactionContent, TransactionFacts, TransactionStatusKind,
     },
 };
 use crate::handle::{Backend, BlockName, Inclusion, NodeView, Position, Refusal};
@@ -24,39 +23,25 @@ pub(super) const REFERENCE_USED_HELP: &str =
     "this transaction changed nothing; see the first one with `tintype query reference`";
 
 pub(super) fn pending(id: TxId) -> TransactionAnswer {
-    TransactionAnswer {
-        id: Some(id),
-        status: TransactionStatusKind::Pending,
-        code: None,
-        message: "waiting for a block".into(),
-        help: None,
-        replaced_by: None,
-        height: None,
-        block_hash: None,
-        state_root: None,
-        index: None,
-        elapsed_ms: None,
-        content: None,
-    }
+    TransactionAnswer::new(id, TransactionStatusKind::Pending, "waiting for a block")
 }
 
 /// Adds to the answer about a pending or unknown transaction how long it can be committed.
-pub(super) fn until(mut answer: TransactionAnswer, last_valid: Height) -> ExtendedAnswer {
+pub(super) fn until(mut answer: TransactionAnswer, last_valid: Height) -> TransactionAnswer {
     let message = &answer.message;
     answer.message = format!("{message}; it may still be committed until height {last_valid}");
-    let mut answer = ExtendedAnswer::from(answer);
     answer.facts.last_valid = Some(last_valid);
     answer
 }
 
 /// The answer about a pending transaction, with what it does.
-pub(super) fn pending_with_content(id: TxId, signed: &SignedTransaction) -> ExtendedAnswer {
-    let mut found = until(pending(id), signed.transaction.last_valid);
-    found.base.content = Some(TransactionContent::from(signed));
-    let last_valid = found.facts.last_valid;
-    found.facts = TransactionFacts::of(&signed.transaction, None, None);
-    found.facts.last_valid = last_valid;
-    found
+pub(super) fn pending_with_content(id: TxId, signed: &SignedTransaction) -> TransactionAnswer {
+    let answer = TransactionAnswer {
+        content: Some(TransactionContent::from(signed)),
+        facts: TransactionFacts::of(&signed.transaction, None, None),
+        ..pending(id)
+    };
+    until(answer, signed.transaction.last_valid)
 }
 
 /// The message about an outcome, and the position of the operation that failed. `operations` are
@@ -79,14 +64,14 @@ pub(super) fn in_block(
     committed: &Inclusion,
     failed: Option<FailedOperation>,
     operations: &[Operation],
-) -> ExtendedAnswer {
+) -> TransactionAnswer {
     let why = codes::outcome(committed.outcome);
     let status = match why {
         None => TransactionStatusKind::Committed,
         Some(_) => TransactionStatusKind::Failed,
     };
     let (message, failed_operation) = explain(&committed.outcome, failed, operations);
-    let answer = TransactionAnswer {
+    let mut found = TransactionAnswer {
         status,
         code: why.map(|(code, _)| code.into()),
         message,
@@ -97,7 +82,7 @@ pub(super) fn in_block(
         index: Some(committed.index),
         ..pending(id)
     };
-    let mut found = ExtendedAnswer::from(answer);
+    found.facts.failure = found.failure_code();
     found.facts.failed_operation = failed_operation;
     found
 }
@@ -132,7 +117,7 @@ pub(super) fn with_block(
     committed: &Inclusion,
     failed: Option<FailedOperation>,
     block: &CommittedBlock,
-) -> ExtendedAnswer {
+) -> TransactionAnswer {
     let signed = block.block.transactions.get(committed.index as usize);
     let operations = signed.map(|signed| &signed.transaction.operations[..]);
     let mut found = in_block(id, committed, failed, operations.unwrap_or_default());
@@ -142,19 +127,19 @@ pub(super) fn with_block(
             .then(|| Receipt::all_in(&block.block.transactions, &[committed.index]).pop())
             .flatten();
         if let Some((message, help)) = receipt.as_ref().and_then(|r| explain_receipt(r, failed)) {
-            (found.base.message, found.base.help) = (message, Some(help));
+            (found.message, found.help) = (message, Some(help));
         }
         let failed_operation = found.facts.failed_operation;
         found.facts = TransactionFacts::of(transaction, Some(committed.outcome.code), receipt);
         found.facts.failed_operation = failed_operation;
         if found.facts.failure.as_deref() == Some(Reason::REFERENCE_ERROR_CODE) {
-            found.base.help = Some(REFERENCE_USED_HELP.into());
+            found.help = Some(REFERENCE_USED_HELP.into());
         }
         let stored = node.movements(&block.block.header);
         let its = movements_of(block, stored.as_ref(), committed.index);
         found.facts.set_movements(its);
         if let Some(shortfall) = stored.and_then(|stored| stored.shortfall(committed.index)) {
-            found.base.message = at_operation(failed, shortfall.to_string());
+            found.message = at_operation(failed, shortfall.to_string());
         }
     }
     found
@@ -167,7 +152,7 @@ pub(super) async fn look_up(
     client: &Client,
     id: TxId,
     committed: &Inclusion,
-) -> ExtendedAnswer {
+) -> TransactionAnswer {
     let failed = remembered(&*api.node, committed);
     let needs_block = match committed.outcome.code {
         Code::Applied => false,
@@ -199,7 +184,7 @@ pub(super) fn refused(
     id: Option<TxId>,
     why: &Refusal,
     open_until: Option<Height>,
-) -> ExtendedAnswer {
+) -> TransactionAnswer {
     let ErrorCode { code, help, .. } = codes::refusal(why);
     // An answer that it failed would invite the client to send a second one.
     let (status, help) = match (why, open_until) {
@@ -209,7 +194,7 @@ pub(super) fn refused(
         (_, Some(_)) => (TransactionStatusKind::Unknown, codes::UNDECIDED),
         (_, None) => (TransactionStatusKind::Failed, help),
     };
-    let answer = TransactionAnswer {
+    let mut answer = TransactionAnswer {
         id,
         status,
         code: Some(code.into()),
@@ -218,9 +203,10 @@ pub(super) fn refused(
         replaced_by: why.nonce_taken_by(),
         ..pending(TxId::default())
     };
+    answer.facts.failure = answer.failure_code();
     match open_until {
         Some(last_valid) => until(answer, last_valid),
-        None => answer.into(),
+        None => answer,
     }
 }
 

@@ -6,7 +6,7 @@ use super::{
     extract::Query,
     outcomes::pending_with_content,
     page_size::PageSize,
-    types::{self, ExtendedAnswer},
+    types::{self, TransactionAnswer},
 };
 use crate::handle::Backend;
 use axum::extract::State;
@@ -38,14 +38,6 @@ pub(super) struct PendingQuery {
     after: Option<TxId>,
 }
 
-/// [`types::PendingTransactions`], with the fields that its released items have no room for.
-#[derive(serde::Serialize)]
-pub(super) struct Listed {
-    transactions: Vec<ExtendedAnswer>,
-    total: u64,
-    next: Option<TxId>,
-}
-
 #[utoipa::path(get, path = types::paths::TRANSACTIONS, tag = "transactions", summary = "List the transactions that wait for a block", params(PendingQuery), responses(
     (status = 200, description = "A page of the transactions that this node has and that are in no block yet, oldest first", body = types::PendingTransactions),
     (status = "4XX", description = "The request is invalid", body = types::ErrorDocument),
@@ -53,7 +45,7 @@ pub(super) struct Listed {
 pub(super) async fn list(
     State(api): State<Api>,
     Query(query): Query<PendingQuery>,
-) -> ApiResult<Listed> {
+) -> ApiResult<types::PendingTransactions> {
     let limit = query.limit.unwrap_or(DEFAULT);
     if !(1..=LIST_MAX).contains(&limit) {
         return Err(ApiError::bad_request(
@@ -69,7 +61,7 @@ pub(super) async fn list(
     let found = api.node.pending_transactions(ids.clone()).await;
     let page = move |_: &dyn Backend| {
         let (transactions, last) = fill_page(ids, found, query.account, limit);
-        Ok(Json(Listed {
+        Ok(Json(types::PendingTransactions {
             transactions,
             total,
             next: last.filter(|last| Some(*last) != newest),
@@ -84,7 +76,7 @@ fn fill_page(
     found: Vec<SignedTransaction>,
     account: Option<Address>,
     limit: usize,
-) -> (Vec<ExtendedAnswer>, Option<TxId>) {
+) -> (Vec<TransactionAnswer>, Option<TxId>) {
     let found: HashMap<TxId, SignedTransaction> = found.into_iter().map(|t| (t.id(), t)).collect();
     let is_wanted = |signed: &&SignedTransaction| {
         account.is_none_or(|account| {

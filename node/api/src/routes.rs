@@ -35,7 +35,7 @@ use utoipa_axum::router::OpenApiRouter;
         title = "Tintype node",
         description = "A P2P BFT ledger node: submit transactions, read the state with proofs, follow blocks and snapshots.",
     ),
-    components(schemas(types::ErrorDocument, types::Event, types::ExtendedDryRun, types::Submission)),
+    components(schemas(types::ErrorDocument, types::Event, types::DryRun, types::Submission)),
     modifiers(&ApiToken),
     tags(
         (name = "node", description = "The node itself"),

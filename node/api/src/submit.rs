@@ -12,7 +12,7 @@ use super::{
     outcomes::{self, in_block, pending, refused, until},
     programs,
     slots::Client,
-    types::{self, ExtendedAnswer, ExtendedDryRun, TransactionFacts, TransactionStatusKind},
+    types::{self, DryRun, TransactionAnswer, TransactionFacts, TransactionStatusKind},
 };
 use crate::{
     handle::{Refusal, TransactionStatus},
@@ -104,14 +104,12 @@ pub(super) async fn submit(
 }
 
 /// The refusal of a single transaction is an error of the request.
-fn as_error(status: StatusCode, refused: ExtendedAnswer) -> ApiError {
-    let answer = refused.base;
-    let last_valid = refused.facts.last_valid;
+fn as_error(status: StatusCode, answer: TransactionAnswer) -> ApiError {
     let code = answer.code.unwrap_or_default();
     let help = answer.help.unwrap_or_default();
     let error = ApiError::new(status, &code, answer.message, help);
     match answer.status {
-        TransactionStatusKind::Unknown => error.with_undecided(answer.id, last_valid),
+        TransactionStatusKind::Unknown => error.with_undecided(answer.id, answer.facts.last_valid),
         _ => error,
     }
 }
@@ -150,24 +148,25 @@ async fn preview(
         Ok(preview) => dry_run(id, &preview, &operations),
         Err(refusal @ Refusal::Inadmissible(_)) => {
             let ErrorCode { code, help, .. } = codes::refusal(&refusal);
-            let mut facts = TransactionFacts::of_user(&operations, None, None);
+            let mut facts = TransactionFacts::default();
+            facts.describe(&operations, None);
             facts.failure = Some(code.into());
-            let answer = types::DryRun {
+            DryRun {
                 id,
                 status: "would_fail".into(),
                 code: Some(code.into()),
                 message: refusal.to_string(),
                 help: Some(help.into()),
                 changes: Vec::new(),
-            };
-            ExtendedDryRun::new(answer, facts)
+                facts,
+            }
         }
         Err(refusal) => return Err(ApiError::from(&refusal)),
     };
     Ok(Json(answer).into_response())
 }
 
-fn dry_run(id: TxId, preview: &Preview, operations: &[Operation]) -> ExtendedDryRun {
+fn dry_run(id: TxId, preview: &Preview, operations: &[Operation]) -> DryRun {
     let why = codes::outcome(preview.outcome);
     let failed = preview.failed_operation;
     let (message, position) = outcomes::explain(&preview.outcome, failed, operations);
@@ -184,7 +183,15 @@ fn dry_run(id: TxId, preview: &Preview, operations: &[Operation]) -> ExtendedDry
         Some((message, help)) => (message, Some(help)),
         None => (message, why.map(|(_, help)| help.into())),
     };
-    let answer = types::DryRun {
+    let mut facts = TransactionFacts {
+        failed_operation: position,
+        receipt,
+        ..TransactionFacts::default()
+    };
+    facts.describe(operations, Some(preview.outcome.code));
+    let movements = preview.movements.iter().map(|one| (*one).into());
+    facts.set_movements(Some(movements.collect()));
+    DryRun {
         id,
         status: why.map_or("would_commit", |_| "would_fail").into(),
         code: why.map(|(code, _)| code.into()),
@@ -195,13 +202,8 @@ fn dry_run(id: TxId, preview: &Preview, operations: &[Operation]) -> ExtendedDry
             .iter()
             .map(types::EntryChange::from)
             .collect(),
-    };
-    let mut facts = TransactionFacts::of_user(operations, Some(preview.outcome.code), receipt);
-    facts.failed_operation = position;
-    facts.set_movements(Some(
-        preview.movements.iter().map(|one| (*one).into()).collect(),
-    ));
-    ExtendedDryRun::new(answer, facts)
+        facts,
+    }
 }
 
 /// What an answer needs of a transaction that the node has taken over.
@@ -219,7 +221,7 @@ async fn submit_all(
     client: &Client,
     transactions: Vec<DecodeResult>,
     memory: BodyMemory,
-) -> Vec<(StatusCode, ExtendedAnswer)> {
+) -> Vec<(StatusCode, TransactionAnswer)> {
     let mut decoded = Vec::with_capacity(transactions.len());
     let mut positions = Vec::with_capacity(transactions.len());
     for result in transactions {
@@ -275,7 +277,7 @@ async fn submit_all(
                 }
                 Some(TransactionStatus::Committed(committed)) => {
                     let mut found = sent_again(api, &sent, &committed);
-                    found.base.word_as_past();
+                    found.word_as_past();
                     (StatusCode::OK, found)
                 }
                 Some(
@@ -297,7 +299,7 @@ fn sent_again(
     api: &Api,
     sent: &SentTransaction,
     committed: &crate::handle::Inclusion,
-) -> ExtendedAnswer {
+) -> TransactionAnswer {
     let mut found = in_block(
         sent.id,
         committed,
@@ -318,6 +320,6 @@ fn sent_again(
         _ => return found,
     };
     found.facts.failure = Some(reason.name());
-    (found.base.message, found.base.help) = (message.into(), Some(help.into()));
+    (found.message, found.help) = (message.into(), Some(help.into()));
     found
 }

@@ -7,7 +7,7 @@ use super::{
     outcomes::{self, in_block, pending, refused},
     past,
     slots::Client,
-    types::{self, ExtendedAnswer, TransactionStatusKind},
+    types::{self, TransactionAnswer, TransactionStatusKind},
 };
 use crate::handle::{BlockName, Inclusion, NodeView, ReadError, Refusal, TransactionStatus};
 use axum::extract::State;
@@ -20,7 +20,7 @@ const WAIT_SECONDS_MAX: u64 = 60;
 #[utoipa::path(get, path = types::paths::TRANSACTION, tag = "transactions", summary = "Look up a transaction, or wait until it is in a block",
     params(("id" = String, Path, description = "The id of the transaction, or its first 8 or more digits", pattern = "^(0[xX])?[0-9a-fA-F]{8,64}$"), WaitQuery),
     responses(
-        (status = 200, description = "The status of the transaction", body = ExtendedAnswer),
+        (status = 200, description = "The status of the transaction", body = TransactionAnswer),
         (status = "4XX", description = "The request is invalid, or the transaction is unknown", body = types::ErrorDocument),
     ))]
 pub(super) async fn lookup(
@@ -28,9 +28,9 @@ pub(super) async fn lookup(
     client: Client,
     Path(name): Path,
     Query(WaitQuery { wait, proof }): Query<WaitQuery>,
-) -> ApiResult<ExtendedAnswer> {
+) -> ApiResult<TransactionAnswer> {
     let mut found = find(&api, &client, &name, wait).await?;
-    if !proof || found.base.height.is_none() || api.trees.try_prove(&mut found) {
+    if !proof || found.height.is_none() || api.trees.try_prove(&mut found) {
         return Ok(Json(found));
     }
     let _permits = api.limits.begin_request(client.address).await;
@@ -48,7 +48,7 @@ async fn find(
     client: &Client,
     name: &str,
     wait: Option<u64>,
-) -> Result<ExtendedAnswer, ApiError> {
+) -> Result<TransactionAnswer, ApiError> {
     let started = Instant::now();
     if wait.is_some_and(|seconds| seconds > WAIT_SECONDS_MAX) {
         return Err(ApiError::bad_request(
@@ -78,8 +78,8 @@ async fn find(
         Err(_) => api.read(move |node| whole_id(node, &digits)).await?,
     };
     let mut found = wait_for(api, client, id, seconds).await?;
-    found.base.elapsed_ms = Some(started.elapsed().as_millis().try_into().unwrap_or(u64::MAX));
-    found.base.content = None;
+    found.elapsed_ms = Some(started.elapsed().as_millis().try_into().unwrap_or(u64::MAX));
+    found.content = None;
     found.facts.role = None;
     found.facts.actions = None;
     Ok(found)
@@ -91,7 +91,7 @@ async fn wait_for(
     client: &Client,
     id: TxId,
     seconds: u64,
-) -> Result<ExtendedAnswer, ApiError> {
+) -> Result<TransactionAnswer, ApiError> {
     let mut slot = api.limits.waits.acquire(client.address);
     let mut closing = api.closing.clone();
     let status = tokio::select! {
@@ -112,7 +112,7 @@ async fn wait_for(
 }
 
 /// What a view says about a transaction.
-fn describe(node: &dyn NodeView, id: TxId) -> Result<ExtendedAnswer, ApiError> {
+fn describe(node: &dyn NodeView, id: TxId) -> Result<TransactionAnswer, ApiError> {
     match node.transaction(&id) {
         TransactionStatus::Committed(committed) => {
             let failed = outcomes::remembered(node.backend(), &committed);
@@ -124,7 +124,7 @@ fn describe(node: &dyn NodeView, id: TxId) -> Result<ExtendedAnswer, ApiError> {
         TransactionStatus::Unknown => {
             Err(unknown(node, &format!("no transaction {id} is known here")))
         }
-        TransactionStatus::Pending => Ok(pending(id).into()),
+        TransactionStatus::Pending => Ok(pending(id)),
         // The transaction may be committed. An answer that it failed would invite a second one.
         TransactionStatus::Dropped(uncertain @ Refusal::NonceUsedElsewhere { .. }) => {
             Err(unknown(node, &uncertain.to_string()))
@@ -140,9 +140,9 @@ fn describe(node: &dyn NodeView, id: TxId) -> Result<ExtendedAnswer, ApiError> {
 async fn with_pending_content(
     api: &Api,
     client: &Client,
-    found: ExtendedAnswer,
-) -> Result<ExtendedAnswer, ApiError> {
-    let (TransactionStatusKind::Pending, Some(id)) = (found.base.status, found.base.id) else {
+    found: TransactionAnswer,
+) -> Result<TransactionAnswer, ApiError> {
+    let (TransactionStatusKind::Pending, Some(id)) = (found.status, found.id) else {
         return Ok(found);
     };
     let _permits = api.limits.begin_request(client.address).await;
@@ -166,7 +166,7 @@ fn whole_id(node: &dyn NodeView, digits: &str) -> Result<TxId, ApiError> {
 }
 
 /// The answer for a transaction from before a restore.
-fn in_past(node: &dyn NodeView, digits: &str) -> Result<Option<ExtendedAnswer>, ApiError> {
+fn in_past(node: &dyn NodeView, digits: &str) -> Result<Option<TransactionAnswer>, ApiError> {
     if node.past().is_none() {
         return Ok(None);
     }
@@ -183,7 +183,7 @@ pub(super) fn at_position(
     node: &dyn NodeView,
     block: &CommittedBlock,
     index: u32,
-) -> Option<ExtendedAnswer> {
+) -> Option<TransactionAnswer> {
     let header = &block.block.header;
     let id = blocks::detail(block, index)?.id;
     let inclusion = Inclusion {
@@ -204,9 +204,9 @@ fn with_content(
     at: &Inclusion,
     failed: Option<FailedOperation>,
     block: &CommittedBlock,
-) -> ExtendedAnswer {
+) -> TransactionAnswer {
     let mut found = outcomes::with_block(node, id, at, failed, block);
-    found.base.content = blocks::detail(block, at.index).map(|detail| detail.content);
+    found.content = blocks::detail(block, at.index).map(|detail| detail.content);
     found
 }
 

@@ -138,7 +138,7 @@ impl Request {
             let operations = &draft.transaction.operations;
             match &order.reference {
                 Some(reference) => sender.send_once(&key, operations, reference, options),
-                None => sender.send_explained(&key, operations, options),
+                None => sender.send(&key, operations, options),
             }
         });
         sent.map_or_else(failure, |answer| json!(answer))
@@ -159,21 +159,19 @@ impl Request {
             .map(|text| text.parse().expect("an address"));
         let follower = account.into_iter().fold(follower, Follower::account);
         let mut blocks = Vec::new();
-        let on_event = |event, receipts: Vec<api::Receipt>| {
+        let on_event = |event| {
             let api::Event::Block(block) = event else {
                 return ControlFlow::Continue(());
             };
             let mut document = json!(block);
-            document["receipts"] = receipts.iter().map(receipt_json).collect();
+            document["receipts"] = block.receipts.iter().map(receipt_json).collect();
             blocks.push(document);
             match block.height < self.until {
                 true => ControlFlow::Continue(()),
                 false => ControlFlow::Break(()),
             }
         };
-        let followed = follower
-            .details(true)
-            .run_with_receipts(|| nodes.to_vec(), on_event);
+        let followed = follower.details(true).run(|| nodes.to_vec(), on_event);
         let mut document = followed.map_or_else(failure, |()| json!({}));
         document["blocks"] = blocks.into();
         document

@@ -158,7 +158,7 @@ fn operation_fields(operation: &Operation) -> [Field; 7] {
     let (kind, [mut value, raw_value]) = (Field::word(description.kind), content);
     if !fits {
         let plain = || json!(api::Operation::from(operation));
-        let json = api::TypedAction::of(meaning).map_or_else(plain, |action| json!(action));
+        let json = api::TypedAction::of(&meaning).map_or_else(plain, |action| json!(action));
         value = Field::Text(json.to_string());
     }
     [kind, recipient, amount, space, key, value, raw_value]

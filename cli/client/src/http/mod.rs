@@ -24,7 +24,7 @@ pub use plain_http::{PLAIN_HTTP_CODE, allow_http_in_process};
 pub use seen_block::{SeenBlock, WENT_BACK_CODE};
 
 use crate::{Error, ErrorKind, Result, node_address::base_url, paths};
-use api_types::{ErrorDocument, MovementsById};
+use api_types::ErrorDocument;
 use connector::ConnectOptions;
 use ledger::units::Height;
 use redirect::{REDIRECTS_MAX, Redirect};
@@ -253,19 +253,6 @@ impl Client {
     pub fn get_within<T: DeserializeOwned>(&self, path: &str, limit: Duration) -> Result<T> {
         let (status, body) = self.within(limit).fetch_recent(path, limit)?;
         self.decode(path, status, &body)
-    }
-
-    /// Like [`Client::get`], for a history or a block with details. Also returns the movements of
-    /// its transactions, which are the node's word.
-    pub fn get_with_movements<T: DeserializeOwned>(
-        &self,
-        path: &str,
-    ) -> Result<(T, MovementsById)> {
-        let (status, body) = self.fetch_recent(path, REQUEST_TIMEOUT)?;
-        Ok((
-            self.decode(path, status, &body)?,
-            MovementsById::in_answer(&body),
-        ))
     }
 
     /// Like [`Client::get`], but also from a node that is behind.

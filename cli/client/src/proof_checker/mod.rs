@@ -361,6 +361,7 @@ impl<'a> ProofChecker<'a> {
     }
 
     /// Verifies that the block belongs to the chain, matches its header with all details, and is the one that was requested as `name`.
+    /// The movements and `sent_transactions` remain claims, see [`api_types::Block::remove_claims`].
     ///
     /// # Errors
     /// [`ErrorKind::NotVerified`] if it is not, or if that cannot be verified.

@@ -10,15 +10,15 @@ use super::{
     evidence::{Evidence, Fate, WAIT_SLACK},
     nodes::SenderNodes,
     outcome::{
-        Verdict, claims_death, code_of, is_about_nonce, is_verdict_on, may_be_outdated, may_pass,
+        claims_death, code_of, is_about_nonce, is_verdict_on, may_be_outdated, may_pass,
         possibly_committed, reason_of,
     },
     signing::{account, sign_with_nonce},
     spread::Spread,
     turn::{LastSent, Turn},
 };
-use crate::{AnswerWithProof, Error, ErrorKind, Result, http::PostFailure, paths};
-use api_types::TransactionStatusKind;
+use crate::{Error, ErrorKind, Result, http::PostFailure, paths};
+use api_types::{TransactionAnswer, TransactionStatusKind};
 use ledger::{
     codec,
     hash::TxId,
@@ -58,11 +58,11 @@ pub(super) struct Delivery<'a> {
 pub(super) enum Delivered {
     Proven(Fate),
     /// A node says that the transaction is pending, refused at first sight, or dropped.
-    Claimed(Verdict),
+    Claimed(TransactionAnswer),
 }
 
 impl Delivered {
-    pub fn verdict(self) -> Verdict {
+    pub fn verdict(self) -> TransactionAnswer {
         match self {
             Self::Proven(Fate::InBlock(verdict) | Fate::Dead(verdict)) | Self::Claimed(verdict) => {
                 verdict
@@ -74,9 +74,9 @@ impl Delivered {
 /// What a node says about the transaction.
 enum Claim {
     /// The answer to a `POST`, or to a lookup that did not wait.
-    AtOnce(Box<Verdict>),
+    AtOnce(Box<TransactionAnswer>),
     /// The answer after the node had accepted the transaction, and the sender has waited.
-    Awaited(Box<AnswerWithProof>),
+    Awaited(Box<TransactionAnswer>),
 }
 
 impl<'a> Delivery<'a> {
@@ -143,30 +143,23 @@ impl<'a> Delivery<'a> {
 
     /// The end of the delivery, or the reason to go on.
     fn judge(&self, claim: Claim, attempt: u32, gap: &mut Option<Nonce>) -> Result<Delivered> {
-        let (is_repeat, claim) = match claim {
-            Claim::AtOnce(answer) => (
-                true,
-                AnswerWithProof {
-                    answer: *answer,
-                    proof: None,
-                },
-            ),
+        let (is_repeat, mut verdict) = match claim {
+            Claim::AtOnce(answer) => (true, *answer),
             Claim::Awaited(claim) => (false, *claim),
         };
         let node = self.nodes.node();
         let evidence = Evidence::new(self.nodes, self.signed);
-        if claim.answer.height.is_some() {
-            let mut verdict = evidence.in_block(&node, claim)?;
+        if verdict.height.is_some() {
+            verdict = evidence.in_block(&node, verdict)?;
             if is_repeat {
-                verdict.answer.word_as_past();
+                verdict.word_as_past();
             }
             return Ok(Delivered::Proven(Fate::InBlock(verdict)));
         }
-        let mut verdict = claim.answer;
         let code = code_of(&verdict).to_owned();
         // No later block can have a transaction whose nonce is used, which `not_found` means.
         let is_open = !verdict.is_rejected() && code != "not_found";
-        verdict.last_valid = is_open.then_some(self.signed.transaction.last_valid);
+        verdict.facts.last_valid = is_open.then_some(self.signed.transaction.last_valid);
         let is_refusal = verdict.is_rejected() && self.doubt.is_none() && !self.needs_proof(&code);
         if verdict.status == TransactionStatusKind::Pending || is_refusal {
             return Ok(Delivered::Claimed(verdict));
@@ -176,7 +169,7 @@ impl<'a> Delivery<'a> {
             if let Fate::Dead(proven) = &mut fate
                 && proven.code == verdict.code
             {
-                proven.answer.message = verdict.answer.message;
+                proven.message = verdict.message;
             }
             return Ok(Delivered::Proven(fate));
         }
@@ -240,7 +233,7 @@ impl<'a> Delivery<'a> {
     }
 
     /// A node refuses bytes at first sight although an earlier call has given them to another one.
-    fn unless_known_elsewhere(&self, verdict: Verdict) -> Verdict {
+    fn unless_known_elsewhere(&self, verdict: TransactionAnswer) -> TransactionAnswer {
         if self.key.is_some() || !holds_only_here(&verdict) {
             return verdict;
         }
@@ -266,11 +259,11 @@ impl<'a> Delivery<'a> {
         }
     }
 
-    fn post(&self) -> std::result::Result<Verdict, PostFailure> {
+    fn post(&self) -> std::result::Result<TransactionAnswer, PostFailure> {
         let (node, body) = (self.nodes.node(), [hex::encode(codec::encode(self.signed))]);
         // The node's share of the time limits its silence, but not an upload that advances.
         let patience = node.timeout(SUBMIT_TIMEOUT);
-        let verdicts: Vec<Verdict> = node
+        let verdicts: Vec<TransactionAnswer> = node
             .with_deadline(self.nodes.deadline)
             .try_post(paths::TRANSACTIONS, &body, patience)
             .map_err(|failure| match failure {
@@ -280,7 +273,7 @@ impl<'a> Delivery<'a> {
                 },
                 failure => failure,
             })?;
-        let verdict = <[Verdict; 1]>::try_from(verdicts).ok();
+        let verdict = <[TransactionAnswer; 1]>::try_from(verdicts).ok();
         let verdict = self.checked(verdict.map(|[verdict]| verdict));
         let verdict = verdict.map_err(PostFailure::Unclear)?;
         if verdict.code.as_deref() == Some("wrong_chain")
@@ -291,7 +284,7 @@ impl<'a> Delivery<'a> {
         Ok(verdict)
     }
 
-    fn checked(&self, verdict: Option<Verdict>) -> Result<Verdict> {
+    fn checked(&self, verdict: Option<TransactionAnswer>) -> Result<TransactionAnswer> {
         let verdict = verdict.filter(|verdict| is_verdict_on(verdict, &self.id));
         verdict.ok_or_else(|| {
             let node = self.nodes.node();
@@ -300,13 +293,11 @@ impl<'a> Delivery<'a> {
         })
     }
 
-    fn look_up(&self, seconds: u64) -> Result<AnswerWithProof> {
+    fn look_up(&self, seconds: u64) -> Result<TransactionAnswer> {
         // The node is silent while it waits, so its share of the time does not apply.
         let node = self.nodes.node().with_deadline(self.nodes.deadline);
         let evidence = Evidence::new(self.nodes, self.signed);
-        let AnswerWithProof { proof, answer } = evidence.look_up(&node, seconds, self.slack())?;
-        let answer = self.checked(Some(answer))?;
-        Ok(AnswerWithProof { proof, answer })
+        self.checked(Some(evidence.look_up(&node, seconds, self.slack())?))
     }
 
     /// The part of the remaining time for which a node may be silent, see [`SenderNodes::node`].
@@ -324,11 +315,7 @@ impl<'a> Delivery<'a> {
     }
 
     /// Waits until the transaction is committed or dropped, or the time is over.
-    fn wait_for_block(&self, answer: Verdict) -> Result<Claim> {
-        let mut claim = AnswerWithProof {
-            answer,
-            proof: None,
-        };
+    fn wait_for_block(&self, mut claim: TransactionAnswer) -> Result<Claim> {
         let (mut early_answers, mut gap) = (0, None);
         let mut spread = Spread::new(self.signed, &self.nodes.node());
         let mut step_started = Instant::now();
@@ -340,10 +327,10 @@ impl<'a> Delivery<'a> {
                 found => found?,
             };
             // Other nodes have the transaction by now.
-            if holds_only_here(&claim.answer) {
-                claim.answer = undecided(claim.answer);
+            if holds_only_here(&claim) {
+                claim = undecided(claim);
             }
-            if claim.answer.status != TransactionStatusKind::Pending {
+            if claim.status != TransactionStatusKind::Pending {
                 break;
             }
             // A node with too many waiting clients answers some of them early.
@@ -395,7 +382,7 @@ impl<'a> Delivery<'a> {
 }
 
 /// Whether a node has rejected a transaction that another node could still get into a block.
-fn holds_only_here(verdict: &Verdict) -> bool {
+fn holds_only_here(verdict: &TransactionAnswer) -> bool {
     verdict.is_rejected() && !claims_death(code_of(verdict))
 }
 
@@ -405,8 +392,8 @@ fn doubt_of(code: &str, why: &str) -> Error {
 }
 
 /// A rejection of a transaction that some node has accepted.
-fn undecided(mut verdict: Verdict) -> Verdict {
-    (verdict.answer.status, verdict.answer.help) = (TransactionStatusKind::Unknown, None);
+fn undecided(mut verdict: TransactionAnswer) -> TransactionAnswer {
+    (verdict.status, verdict.help) = (TransactionStatusKind::Unknown, None);
     verdict
 }
 

@@ -8,9 +8,9 @@
 //!
 //! Headers are verified from the genesis of the chain that the transaction is signed for.
 
-use super::{nodes::SenderNodes, outcome::Verdict};
+use super::nodes::SenderNodes;
 use crate::{
-    AnswerWithProof, Client, Error, ProofChecker, Result, inclusion::is_at, paths, proven_receipt,
+    Client, Error, ProofChecker, Result, inclusion::is_at, paths, proven_receipt,
     references::is_absence,
 };
 use api_types::{Account, Block, TransactionAnswer, TransactionStatusKind};
@@ -27,9 +27,9 @@ pub(super) const WAIT_SLACK: Duration = Duration::from_secs(5);
 
 /// What is proven about a transaction.
 pub(super) enum Fate {
-    InBlock(Verdict),
+    InBlock(TransactionAnswer),
     /// No block contains it, and none ever will. The verdict says why.
-    Dead(Verdict),
+    Dead(TransactionAnswer),
 }
 
 pub(super) struct Evidence<'a> {
@@ -45,7 +45,12 @@ impl<'a> Evidence<'a> {
     }
 
     /// Asks for the transaction with its proof, and lets the node wait for the block.
-    pub fn look_up(&self, node: &Client, seconds: u64, slack: Duration) -> Result<AnswerWithProof> {
+    pub fn look_up(
+        &self,
+        node: &Client,
+        seconds: u64,
+        slack: Duration,
+    ) -> Result<TransactionAnswer> {
         let path = format!("{}?wait={seconds}", paths::transaction(&self.id));
         let limit = Duration::from_secs(seconds) + slack;
         match node.get_within(&format!("{path}&proof=true"), limit) {
@@ -56,18 +61,21 @@ impl<'a> Evidence<'a> {
     }
 
     /// Verifies a node's claim that the transaction is in a block.
-    pub fn in_block(&self, node: &Client, mut claim: AnswerWithProof) -> Result<Verdict> {
-        if claim.proof.is_none() {
+    pub fn in_block(
+        &self,
+        node: &Client,
+        mut answer: TransactionAnswer,
+    ) -> Result<TransactionAnswer> {
+        if answer.proof.is_none() {
             // The answer to a `POST` has no proof, and says less about a failure than a lookup.
-            claim = self.look_up(node, 0, WAIT_SLACK)?;
+            answer = self.look_up(node, 0, WAIT_SLACK)?;
         }
-        let AnswerWithProof { proof, mut answer } = claim;
         let checker = self.nodes.checker(node)?;
-        let header = match proof {
+        let header = match answer.proof.take() {
             Some(proof) => {
                 checker.verify_transaction(self.id, &answer, &proof)?;
                 let receipt = proven_receipt(self.id, &proof.inclusion, &proof.header);
-                answer.receipt = receipt.filter(|receipt| receipt.error.is_some());
+                answer.facts.receipt = receipt.filter(|receipt| receipt.error.is_some());
                 proof.header
             }
             None => self.in_list(&checker, node, &answer)?,
@@ -76,7 +84,7 @@ impl<'a> Evidence<'a> {
             return Err(checker.invalid_answer("its block is of another chain"));
         }
         self.nodes.remember(&header);
-        (answer.verified, answer.last_valid) = (Some(self.nodes.trust.is_given()), None);
+        (answer.verified, answer.facts.last_valid) = (Some(self.nodes.trust.is_given()), None);
         Ok(answer)
     }
 
@@ -104,7 +112,7 @@ impl<'a> Evidence<'a> {
     /// What this node can prove. `None` if it is nothing, whatever the reason.
     pub fn fate(&self, node: &Client) -> Option<Fate> {
         if let Ok(claim) = self.look_up(node, 0, WAIT_SLACK)
-            && claim.answer.height.is_some()
+            && claim.height.is_some()
             && let Ok(verdict) = self.in_block(node, claim)
         {
             return Some(Fate::InBlock(verdict));
@@ -128,8 +136,8 @@ impl<'a> Evidence<'a> {
     fn by_nonce(&self, node: &Client) -> Option<Fate> {
         let own = &self.signed.transaction;
         let path = paths::nonce(&own.account(), &own.nonce) + "?proof=true";
-        let mut found: AnswerWithProof = node.get(&path).ok()?;
-        let signed = found.answer.answer.content.take()?.signed()?;
+        let mut found: TransactionAnswer = node.get(&path).ok()?;
+        let signed = found.content.take()?.signed()?;
         let (id, other, proof) = (signed.id(), &signed.transaction, found.proof.as_ref()?);
         if id == self.id {
             return self.in_block(node, found).ok().map(Fate::InBlock);
@@ -138,11 +146,7 @@ impl<'a> Evidence<'a> {
             && (other.chain, other.account(), other.nonce) == (own.chain, own.account(), own.nonce)
             && proof.header.chain == own.chain;
         let checker = self.nodes.checker(node).ok()?;
-        if !is_rival
-            || checker
-                .verify_transaction(id, &found.answer, proof)
-                .is_err()
-        {
+        if !is_rival || checker.verify_transaction(id, &found, proof).is_err() {
             return None;
         }
         let message = format!(
@@ -150,7 +154,7 @@ impl<'a> Evidence<'a> {
             own.nonce
         );
         let mut verdict = self.rejection("stale_nonce", message);
-        verdict.answer.replaced_by = Some(id);
+        verdict.replaced_by = Some(id);
         Some(Fate::Dead(verdict))
     }
 
@@ -167,22 +171,13 @@ impl<'a> Evidence<'a> {
         (next <= own.nonce).then_some(height)
     }
 
-    fn rejection(&self, code: &str, message: String) -> Verdict {
+    fn rejection(&self, code: &str, message: String) -> TransactionAnswer {
         let help = "this transaction is in no block, and never will be; sign a new one";
-        Verdict::from(TransactionAnswer {
-            id: Some(self.id),
-            status: TransactionStatusKind::Failed,
+        TransactionAnswer {
             code: Some(code.into()),
-            message,
             help: Some(help.into()),
-            replaced_by: None,
-            height: None,
-            block_hash: None,
-            state_root: None,
-            index: None,
-            elapsed_ms: None,
-            content: None,
-        })
+            ..TransactionAnswer::new(self.id, TransactionStatusKind::Failed, message)
+        }
     }
 }
 

@@ -25,7 +25,7 @@ mod turn;
 pub use notes::forget_note;
 pub use recipients::NEW_ADDRESS_CODE;
 
-use crate::{Client, Error, ErrorKind, Explained, Result, paths};
+use crate::{Client, Error, ErrorKind, Result, paths};
 use api_types::{DryRun, TransactionAnswer};
 use delivery::{Delivered, Delivery, SUBMIT_TIMEOUT};
 use ledger::{
@@ -286,16 +286,6 @@ impl Sender {
         operations: &[Operation],
         options: Options,
     ) -> Result<TransactionAnswer> {
-        Ok(self.send_explained(key, operations, options)?.answer)
-    }
-
-    /// Like [`Sender::send`], with the last valid height of a pending transaction.
-    pub fn send_explained(
-        &self,
-        key: &SecretKey,
-        operations: &[Operation],
-        options: Options,
-    ) -> Result<Explained<TransactionAnswer>> {
         let nodes = self.nodes(options.wait);
         once::send(&nodes, key.address(), operations, || {
             let payment = Payment {
@@ -320,10 +310,10 @@ impl Sender {
         operations: &[Operation],
         reference: &str,
         options: Options,
-    ) -> Result<Explained<TransactionAnswer>> {
+    ) -> Result<TransactionAnswer> {
         let reference = ledger::reference::operation(reference)
             .map_err(|why| Error::new(ErrorKind::Refused, "malformed", why.to_string()))?;
-        self.send_explained(key, &[operations, &[reference]].concat(), options)
+        self.send(key, &[operations, &[reference]].concat(), options)
     }
 
     /// What [`Sender::send_once`] would return without sending, if the operations end with a
@@ -332,7 +322,7 @@ impl Sender {
         &self,
         account: Address,
         operations: &[Operation],
-    ) -> Result<Option<Explained<TransactionAnswer>>> {
+    ) -> Result<Option<TransactionAnswer>> {
         once::first_result(&self.nodes(None), account, operations)
     }
 
@@ -345,15 +335,6 @@ impl Sender {
         signed: &SignedTransaction,
         wait: Option<Duration>,
     ) -> Result<TransactionAnswer> {
-        Ok(self.send_signed_explained(signed, wait)?.answer)
-    }
-
-    /// Like [`Sender::send_signed`], with the last valid height of a pending transaction.
-    pub fn send_signed_explained(
-        &self,
-        signed: &SignedTransaction,
-        wait: Option<Duration>,
-    ) -> Result<Explained<TransactionAnswer>> {
         let (nodes, transaction) = (self.nodes(wait), &signed.transaction);
         once::send(
             &nodes,
@@ -380,16 +361,6 @@ impl Sender {
         operations: &[Operation],
         options: Options,
     ) -> Result<DryRun> {
-        Ok(self.dry_run_explained(key, operations, options)?.answer)
-    }
-
-    /// Like [`Sender::dry_run`], with the operation that would fail.
-    pub fn dry_run_explained(
-        &self,
-        key: &SecretKey,
-        operations: &[Operation],
-        options: Options,
-    ) -> Result<Explained<DryRun>> {
         let nodes = self.nodes(options.wait);
         // Other transactions of the account may be pending. They are not in the state that this one is applied to.
         let nonce = match options.nonce {

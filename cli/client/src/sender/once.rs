@@ -3,10 +3,8 @@
 //! The chain alone keeps it from being applied twice. The lookup before sending only saves the fee.
 //! The lookup after a failure finds the transaction that has won a race. Both are verified.
 
-use super::{nodes::SenderNodes, outcome::Verdict};
-use crate::{
-    Error, ErrorKind, Explained, Result, get_reference, light_block, references::is_absence,
-};
+use super::nodes::SenderNodes;
+use crate::{Error, ErrorKind, Result, get_reference, light_block, references::is_absence};
 use api_types::{Reference, TransactionAnswer, TransactionStatusKind};
 use ledger::{
     block::{CertifiedHeader, Header},
@@ -25,8 +23,8 @@ pub(super) fn send(
     nodes: &SenderNodes<'_>,
     sender: Address,
     operations: &[Operation],
-    send: impl FnOnce() -> Result<Verdict>,
-) -> Result<Verdict> {
+    send: impl FnOnce() -> Result<TransactionAnswer>,
+) -> Result<TransactionAnswer> {
     if reference::text_in(operations).is_none() {
         return send().map_err(|error| with_upgrade_advice(error, operations));
     }
@@ -35,7 +33,7 @@ pub(super) fn send(
     }
     let error = match send() {
         Ok(verdict) => {
-            return Ok(Explained {
+            return Ok(TransactionAnswer {
                 repeated: Some(false),
                 ..verdict
             });
@@ -45,7 +43,7 @@ pub(super) fn send(
     match first_result(nodes, sender, operations) {
         Ok(Some(first)) => {
             let repeated = Some(error.details.get("id") != Some(&json!(first.id)));
-            Ok(Explained { repeated, ..first })
+            Ok(TransactionAnswer { repeated, ..first })
         }
         Err(used) if used.code == Reason::REFERENCE_ERROR_CODE => Err(used),
         Ok(None) if error.kind == ErrorKind::Refused && !lost_race(&error, operations) => {
@@ -90,7 +88,7 @@ pub(super) fn first_result(
     nodes: &SenderNodes<'_>,
     sender: Address,
     operations: &[Operation],
-) -> Result<Option<Verdict>> {
+) -> Result<Option<TransactionAnswer>> {
     let Some(text) = reference::text_in(operations) else {
         return Ok(None);
     };
@@ -114,27 +112,17 @@ pub(super) fn first_result(
     // The block may be pruned.
     let header = verified_header(nodes, height).ok();
     let answer = TransactionAnswer {
-        id: Some(id),
-        status: TransactionStatusKind::Committed,
-        code: None,
-        message: "applied".into(),
-        help: None,
-        replaced_by: None,
         height: Some(height),
         block_hash: header.as_ref().map(|header| header.hash()),
         state_root: header.as_ref().map(|header| header.state_root),
-        index: None,
-        elapsed_ms: None,
-        content: None,
+        repeated: Some(true),
+        verified: Some(nodes.trust.is_given()),
+        ..TransactionAnswer::new(id, TransactionStatusKind::Committed, "applied")
     };
     if let Some(header) = header.filter(|header| header.chain == nodes.chain) {
         nodes.remember(&header);
     }
-    Ok(Some(Explained {
-        repeated: Some(true),
-        verified: Some(nodes.trust.is_given()),
-        ..answer.into()
-    }))
+    Ok(Some(answer))
 }
 
 fn verified_header(nodes: &SenderNodes<'_>, height: Height) -> Result<Header> {

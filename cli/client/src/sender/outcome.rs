@@ -1,13 +1,10 @@
 //! What a node's answer about a transaction means for its sender.
 
-use crate::{Error, ErrorKind, Explained, Result, program_failure};
+use crate::{Error, ErrorKind, Result, program_failure};
 use api_types::{TransactionAnswer, TransactionStatusKind};
 use ledger::{hash::TxId, transaction::SignedTransaction};
 use serde_json::json;
 use std::time::Duration;
-
-/// A node's well-formed answer about the transaction that was sent.
-pub(super) type Verdict = Explained<TransactionAnswer>;
 
 /// Whether an answer can be a node's verdict on the transaction `id`.
 pub(super) fn is_verdict_on(answer: &TransactionAnswer, id: &TxId) -> bool {
@@ -82,9 +79,14 @@ fn look_up_first(id: &TxId) -> String {
 }
 
 /// Converts a transaction that did not succeed to an error.
-pub(super) fn check_outcome(mut answer: Verdict, wait: Option<Duration>) -> Result<Verdict> {
+pub(super) fn check_outcome(
+    mut answer: TransactionAnswer,
+    wait: Option<Duration>,
+) -> Result<TransactionAnswer> {
+    // A proof that is still there has not been verified.
+    answer.proof = None;
     let id = answer.id.unwrap_or_default();
-    let fate = match answer.last_valid {
+    let fate = match answer.facts.last_valid {
         Some(height) => format!("may still be committed until height {height}"),
         None => "may be committed".to_owned(),
     };
@@ -100,7 +102,7 @@ pub(super) fn check_outcome(mut answer: Verdict, wait: Option<Duration>) -> Resu
         TransactionStatusKind::Unknown => {
             let message = format!("transaction {id} {fate}: {}", reason_of(&answer));
             let code = answer.code.clone().unwrap_or_else(|| "unreachable".into());
-            let help = answer.answer.help.take();
+            let help = answer.help.take();
             Err(Error::new(ErrorKind::Unreachable, code, message)
                 .help(help.unwrap_or_else(|| look_up_first(&id)))
                 .with_details(&answer))
@@ -110,8 +112,8 @@ pub(super) fn check_outcome(mut answer: Verdict, wait: Option<Duration>) -> Resu
 }
 
 /// The error for a transaction that was rejected, or that failed in its block.
-fn transaction_failure(mut answer: Verdict) -> Error {
-    if let Some(receipt) = &answer.receipt
+fn transaction_failure(mut answer: TransactionAnswer) -> Error {
+    if let Some(receipt) = &answer.facts.receipt
         && let Some(why) = &receipt.error
     {
         let mut error = program_failure(why, receipt.fuel);
@@ -120,13 +122,13 @@ fn transaction_failure(mut answer: Verdict) -> Error {
             answer.message, receipt.fuel
         );
         let own = std::mem::take(&mut error.details);
-        (answer.answer.code, answer.answer.help) = (Some(error.code.to_string()), None);
+        (answer.code, answer.help) = (Some(error.code.to_string()), None);
         let mut error = error.with_details(&answer);
         error.details.extend(own);
         return error;
     }
     let code = answer.code.clone().unwrap_or_else(|| "failed".into());
-    let help = answer.answer.help.take().unwrap_or_default();
+    let help = answer.help.take().unwrap_or_default();
     let outcome = match answer.is_rejected() {
         true => "rejected",
         false => "failed",

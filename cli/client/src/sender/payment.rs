@@ -7,12 +7,12 @@ use super::{
     evidence::{Evidence, Fate},
     nodes::SenderNodes,
     notes::{HeldNote, Notes},
-    outcome::{Verdict, check_outcome},
+    outcome::check_outcome,
     signing::{nonce_after, sign_with_nonce},
     turn::Turn,
 };
 use crate::{Error, ErrorKind, Result, clock::now};
-use api_types::TransactionStatusKind;
+use api_types::{TransactionAnswer, TransactionStatusKind};
 use ledger::{
     codec,
     hash::{Domain, Hash, hash},
@@ -39,11 +39,11 @@ pub(super) struct Payment<'a> {
 }
 
 impl Payment<'_> {
-    pub fn run(&self) -> Result<Verdict> {
+    pub fn run(&self) -> Result<TransactionAnswer> {
         let start = Instant::now();
-        let finish = |mut verdict: Verdict| {
+        let finish = |mut verdict: TransactionAnswer| {
             let elapsed = u64::try_from(start.elapsed().as_millis()).unwrap_or(u64::MAX);
-            verdict.answer.elapsed_ms = Some(elapsed);
+            verdict.elapsed_ms = Some(elapsed);
             verdict
         };
         if let Some(left) = self.notes().and_then(|notes| notes.take(self.call())) {
@@ -99,8 +99,8 @@ impl Payment<'_> {
     fn take_over(
         &self,
         mut held: HeldNote,
-        finish: impl Fn(Verdict) -> Verdict,
-    ) -> Result<Option<Verdict>> {
+        finish: impl Fn(TransactionAnswer) -> TransactionAnswer,
+    ) -> Result<Option<TransactionAnswer>> {
         let (signed, was_refused) = (held.note.signed.clone(), held.note.was_refused);
         let is_late = now().0.abs_diff(held.note.attempted_at.0) > REPEAT_MS_MAX;
         let evidence = Evidence::new(self.nodes, &signed);
@@ -143,7 +143,7 @@ impl Payment<'_> {
             self.sender.settle(&signed, Some(held));
             return Ok(None);
         }
-        let repeated = |verdict| Verdict {
+        let repeated = |verdict| TransactionAnswer {
             repeated: is_repeat.then_some(true),
             ..finish(verdict)
         };
@@ -185,8 +185,8 @@ impl Payment<'_> {
         signed: &SignedTransaction,
         note: Option<HeldNote>,
         delivered: Result<Delivered>,
-        finish: impl Fn(Verdict) -> Verdict,
-    ) -> Result<Verdict> {
+        finish: impl Fn(TransactionAnswer) -> TransactionAnswer,
+    ) -> Result<TransactionAnswer> {
         let is_proven = matches!(delivered, Ok(Delivered::Proven(_)));
         let result = delivered
             .and_then(|delivered| check_outcome(finish(delivered.verdict()), self.options.wait));
@@ -214,7 +214,7 @@ impl Payment<'_> {
 }
 
 /// The error for an identical call that comes too late to be taken for a repeat.
-fn already_sent(signed: &SignedTransaction, first: Option<&Verdict>) -> Error {
+fn already_sent(signed: &SignedTransaction, first: Option<&TransactionAnswer>) -> Error {
     let (id, height) = (signed.id(), first.and_then(|first| first.height));
     let status = first.map_or(TransactionStatusKind::Unknown, |first| first.status);
     let result = match height {

@@ -6,7 +6,7 @@
 
 use super::{
     nodes::SenderNodes,
-    outcome::{Verdict, claims_death, code_of, is_verdict_on},
+    outcome::{claims_death, code_of, is_verdict_on},
 };
 use crate::{Client, paths};
 use api_types::{Account, TransactionAnswer, TransactionStatusKind};
@@ -41,13 +41,13 @@ impl<'a> Spread<'a> {
 
     /// Returns the index and the answer of a node that has decided the transaction, or has just
     /// accepted it.
-    pub fn better_node(&mut self, nodes: &SenderNodes<'_>) -> Option<(usize, Verdict)> {
+    pub fn better_node(&mut self, nodes: &SenderNodes<'_>) -> Option<(usize, TransactionAnswer)> {
         let others = nodes.others().into_iter().take(ASKED_NODES_MAX);
         let id = self.signed.id();
         others.take_while(|_| nodes.has_time()).find_map(|index| {
             let node = nodes.all[index].clone().with_deadline(nodes.deadline);
             let path = paths::transaction(&id) + "?wait=0";
-            let answer = match node.get_within::<Verdict>(&path, ANSWER_TIMEOUT) {
+            let answer = match node.get_within::<TransactionAnswer>(&path, ANSWER_TIMEOUT) {
                 Ok(known) if is_decided(&known) => known,
                 Err(error) if error.code == "not_found" => self.offer(&node).filter(|answer| {
                     answer.status == TransactionStatusKind::Pending || is_decided(answer)
@@ -59,7 +59,7 @@ impl<'a> Spread<'a> {
     }
 
     /// Returns the node's answer, unless the transaction is not due for this node.
-    fn offer(&mut self, node: &Client) -> Option<Verdict> {
+    fn offer(&mut self, node: &Client) -> Option<TransactionAnswer> {
         let encoded = codec::encode(self.signed);
         let on_link = Duration::from_millis(encoded.len() as u64 / SLOW_BYTES_PER_MS);
         if self.offered.contains(node.url())
@@ -71,7 +71,7 @@ impl<'a> Spread<'a> {
         self.offered.insert(node.url().to_owned());
         let answers = node.upload(paths::TRANSACTIONS, &[hex::encode(encoded)], ANSWER_TIMEOUT);
         self.offered_at = Instant::now();
-        let [answer]: [Verdict; 1] = answers.ok()?;
+        let [answer]: [TransactionAnswer; 1] = answers.ok()?;
         Some(answer)
     }
 

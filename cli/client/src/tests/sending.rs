@@ -306,7 +306,7 @@ fn the_failed_operation_reaches_errors_and_dry_runs() {
         ok(&verdict)
     }]);
     let sender = Sender::new(&client).unwrap();
-    let answer = sender.dry_run_explained(&key(), &[Operation::TakeSnapshot], options(None));
+    let answer = sender.dry_run(&key(), &[Operation::TakeSnapshot], options(None));
     assert_eq!(json!(answer.unwrap())["failed_operation"], 2);
 }
 

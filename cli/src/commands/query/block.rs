@@ -8,7 +8,7 @@ use crate::{
     text::{history::summary, proven::BlockContent},
 };
 use client::{
-    api::{self, ExtendedDetail},
+    api::{self, TransactionDetail},
     paths,
 };
 use ledger::meaning::Role;
@@ -18,13 +18,12 @@ pub(super) const LACKS_CONTENT: &str = "no: the node has not sent the operations
 
 pub(super) fn show_block(query: &Query<'_>, name: &str) -> Result {
     let (context, checker) = (query.context, query.checker);
-    let (block, movements) = get_detailed_block(query, name)?;
+    let block = get_detailed_block(query, name)?;
     let verified = checker.verify_block(&block, name)?;
     let content = BlockContent::of(&block);
     // An older node sends none.
-    let details = block.transactions_detail.clone().unwrap_or_default();
-    let mut details = ExtendedDetail::all(details, content.receipts());
-    movements.add_to(&mut details);
+    let mut details = block.transactions_detail.clone().unwrap_or_default();
+    TransactionDetail::derive_all(&mut details, content.receipts());
     let sent = content.sent();
     let mut document = document(&block, verified);
     if block.transactions_detail.is_some() {
@@ -54,10 +53,10 @@ pub(super) fn show_block(query: &Query<'_>, name: &str) -> Result {
         let lacks_details = block.transactions_detail.is_none();
         pairs.extend(lacks_details.then(|| ("complete", LACKS_CONTENT.into())));
         let mut text = fields(&pairs);
-        let row = |detail: &ExtendedDetail| {
+        let row = |detail: &TransactionDetail| {
             vec![
-                detail.base.id.to_string(),
-                names.name_or_prefix(&detail.base.content.sender),
+                detail.id.to_string(),
+                names.name_or_prefix(&detail.content.sender),
                 summary(detail, &names),
             ]
         };
@@ -77,9 +76,9 @@ pub(super) fn show_block(query: &Query<'_>, name: &str) -> Result {
 
 /// Falls back to the ids if the details do not arrive. Nodes up to release 0.1.7 send them in one
 /// answer, however large it is.
-fn get_detailed_block(query: &Query<'_>, name: &str) -> Result<(api::Block, api::MovementsById)> {
+fn get_detailed_block(query: &Query<'_>, name: &str) -> Result<api::Block> {
     let client = query.client;
-    let error = match client.get_with_movements(&(paths::block(&name) + "?details=true")) {
+    let error = match client.get(&(paths::block(&name) + "?details=true")) {
         Ok(whole) => return Ok(whole),
         Err(error) if error.code == "behind" => return Err(error.into()),
         Err(error) => error,
@@ -93,18 +92,15 @@ fn get_detailed_block(query: &Query<'_>, name: &str) -> Result<(api::Block, api:
         return Err(incomplete(message, "try again, or ask another --node"));
     }
     query.context.out.note(&format!("warning: {message}"));
-    Ok((block, api::MovementsById::default()))
+    Ok(block)
 }
 
-fn add_details_in_pages(
-    query: &Query<'_>,
-    mut block: api::Block,
-) -> Result<(api::Block, api::MovementsById)> {
-    let (mut details, mut movements) = (Vec::new(), api::MovementsById::default());
+fn add_details_in_pages(query: &Query<'_>, mut block: api::Block) -> Result<api::Block> {
+    let mut details = Vec::new();
     let path = paths::block(&block.height);
     while details.len() < block.transactions.len() {
         let path = format!("{path}?details=true&from={}", details.len());
-        let (page, its): (api::Block, _) = query.client.get_with_movements(&path)?;
+        let page: api::Block = query.client.get(&path)?;
         let page = page.transactions_detail.unwrap_or_default();
         let mut pairs = page.iter().zip(&block.transactions[details.len()..]);
         if page.is_empty() || !pairs.all(|(detail, id)| detail.content.belongs_to(id)) {
@@ -112,10 +108,9 @@ fn add_details_in_pages(
             return Err(Failure::failed("bad_answer", message).help("ask another --node"));
         }
         details.extend(page);
-        movements.append(its);
     }
     block.transactions_detail = Some(details);
-    Ok((block, movements))
+    Ok(block)
 }
 
 /// The JSON document of a block. It has the header and the certificate even without `--proof`.

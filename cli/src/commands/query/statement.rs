@@ -9,7 +9,8 @@ use crate::{
 };
 use clap::Args;
 use client::{Statement, StatementLine, get_statement};
-use ledger::{hash::Address, units::Amount};
+use ledger::{currency::Unit, hash::Address, units::Amount};
+use serde::Serialize;
 use serde_json::json;
 
 #[derive(Clone, Debug, Args)]
@@ -23,6 +24,14 @@ pub struct StatementArgs {
     /// Last height or time. All of its month, day or minute is included [default: the latest block]
     #[arg(long, value_name = "HEIGHT|TIME")]
     pub until: Option<String>,
+}
+
+#[derive(Serialize)]
+struct StatementWithUnit<'a> {
+    #[serde(flatten)]
+    statement: &'a Statement,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unit: Option<&'a Unit>,
 }
 
 pub(super) fn run(context: &Context, args: &QueryArgs, what: &StatementArgs) -> Result {
@@ -51,8 +60,10 @@ pub(super) fn run(context: &Context, args: &QueryArgs, what: &StatementArgs) -> 
         }
         // Only CSV has a use for the unit.
         let unit = context.out.csv().and_then(|_| query.names.shown_unit());
-        let document =
-            client::api::Extended::new(&statement, unit.map(|unit| json!({"unit": unit})));
+        let document = StatementWithUnit {
+            statement: &statement,
+            unit,
+        };
         context
             .out
             .result(&document, || text(&statement, &query.names));

@@ -7,13 +7,13 @@ use crate::{
     output::table::fields,
     text::{
         operation::describe,
-        proven::ProvenTransaction,
-        transaction::{movement_pairs, pairs, receipt_pairs, with_facts},
+        proven::{ProvenTransaction, merged},
+        transaction::{movement_pairs, pairs, receipt_pairs, with_receipt_fields},
     },
 };
 use client::{
     FoundTransaction, PROGRAM_FAILED_CODE, ProofChecker,
-    api::{self, TransactionAnswer, TransactionFacts, TransactionStatusKind},
+    api::{TransactionAnswer, TransactionStatusKind},
     get_transaction, message_for, pictures_with,
 };
 use ledger::transaction::SignedTransaction;
@@ -41,6 +41,7 @@ fn show_found(query: &Query<'_>, found: FoundTransaction) -> Result {
     let (context, checker, client) = (query.context, query.checker, query.client);
     let mut found = CheckedTransaction::new(found);
     found.name_used_reference();
+    found.answer.facts.failure = found.answer.failure_code();
     for message in found
         .node_message
         .iter_mut()
@@ -70,12 +71,16 @@ fn show_found(query: &Query<'_>, found: FoundTransaction) -> Result {
             pairs.extend(operations.map(|o| ("operation", describe(&o, &names))));
         }
         pairs.extend(
-            found
+            answer
+                .facts
                 .receipt
                 .iter()
                 .flat_map(|one| receipt_pairs(one, &query.names)),
         );
-        pairs.extend(movement_pairs(found.movements.as_deref(), &query.names()));
+        pairs.extend(movement_pairs(
+            answer.facts.movements.as_deref(),
+            &query.names(),
+        ));
         if !pictures.is_empty() {
             let heights: Vec<String> = pictures.iter().map(ToString::to_string).collect();
             pairs.push(("waited at", heights.join(", ")));
@@ -103,7 +108,7 @@ fn saved_proof(found: &FoundTransaction) -> Result<Value> {
     };
     let signed = content.signed();
     let is_whole =
-        |one: &SignedTransaction| one.transaction.uses_programs() == answer.receipt.is_some();
+        |one: &SignedTransaction| one.transaction.uses_programs() == answer.facts.receipt.is_some();
     let Some(signed) = signed.filter(is_whole) else {
         return no_proof("the node has not sent its receipt", "try another --node");
     };
@@ -113,10 +118,10 @@ fn saved_proof(found: &FoundTransaction) -> Result<Value> {
         header: &proof.header,
         index: proof.inclusion.index,
         outcome: proof.inclusion.outcome,
-        receipt: answer.receipt.as_ref(),
+        receipt: answer.facts.receipt.as_ref(),
     };
     let fields = proven.fields(proven.knows_all_operations());
-    let mut document = json!(api::Extended::new(fields, proof));
+    let mut document = merged(fields, json!(proof));
     document["transaction"] = json!(content.transaction);
     document["verified"] = found.verified.into();
     document["complete"] = true.into();
@@ -128,40 +133,33 @@ struct CheckedTransaction {
     verified: bool,
     /// The node's own message, with figures that no proof covers.
     node_message: Option<String>,
-    /// No proof covers this either.
-    failed_operation: Option<u64>,
-    movements: Option<Vec<api::Movement>>,
-    last_valid: Option<ledger::units::Height>,
-    receipt: Option<api::Receipt>,
 }
 
 impl CheckedTransaction {
     /// Keeps only what fits the status, and replaces the node's message if the outcome is proven.
     fn new(found: FoundTransaction) -> Self {
-        let (said, verified) = (found.answer, found.verified);
-        let is_in_block = said.height.is_some();
-        let has_failed = said.status == TransactionStatusKind::Failed;
-        let mut answer = TransactionAnswer {
-            elapsed_ms: None,
-            replaced_by: said.replaced_by.filter(|_| !is_in_block),
-            ..said.without_help()
-        };
+        let (mut answer, verified) = (found.answer, found.verified);
+        let is_in_block = answer.height.is_some();
+        let has_failed = answer.status == TransactionStatusKind::Failed;
+        (answer.help, answer.elapsed_ms) = (None, None);
+        answer.replaced_by = answer.replaced_by.filter(|_| !is_in_block);
+        let facts = &mut answer.facts;
+        facts.failed_operation = facts.failed_operation.filter(|_| has_failed);
+        facts.last_valid = facts.last_valid.filter(|_| !is_in_block);
+        let movements = facts.movements.take().filter(|_| is_in_block);
+        facts.set_movements(movements);
         let mut node_message = None;
-        if let Some(error) = said.receipt.as_ref().and_then(|one| one.error.as_ref()) {
+        if let Some(error) = facts.receipt.as_ref().and_then(|one| one.error.as_ref()) {
             answer.code = Some(PROGRAM_FAILED_CODE.into());
             answer.message = error.message.clone();
         } else if let Some(proof) = found.proof.filter(|_| verified) {
-            answer.message = message_for(proof.inclusion.outcome);
-            node_message = Some(said.message.clone()).filter(|own| *own != answer.message);
+            let said = std::mem::replace(&mut answer.message, message_for(proof.inclusion.outcome));
+            node_message = Some(said).filter(|said| *said != answer.message);
         }
         Self {
             answer,
             verified,
             node_message,
-            failed_operation: said.failed_operation.filter(|_| has_failed),
-            movements: said.movements.filter(|_| is_in_block),
-            last_valid: said.last_valid.filter(|_| !is_in_block),
-            receipt: said.receipt,
         }
     }
 
@@ -188,20 +186,9 @@ impl CheckedTransaction {
     }
 
     fn document(&self) -> Value {
-        let of = |one: SignedTransaction| {
-            TransactionFacts::of(&one.transaction, None, self.receipt.clone())
-        };
-        let mut facts = self.signed().map(of).unwrap_or_default();
-        let has_failed = self.answer.status == TransactionStatusKind::Failed;
-        facts.failure = self.answer.code.clone().filter(|_| has_failed);
-        facts.last_valid = self.last_valid;
-        facts.set_movements(self.movements.clone());
-        let mut document = with_facts(json!(self.answer), &facts);
+        let mut document = with_receipt_fields(json!(self.answer));
         document["verified"] = self.verified.into();
         document["complete"] = self.is_complete().into();
-        if let Some(position) = self.failed_operation {
-            document["failed_operation"] = position.into();
-        }
         if let Some(node_message) = &self.node_message {
             document["node_says"] = json!({"message": node_message});
         }

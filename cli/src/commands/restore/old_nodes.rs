@@ -13,7 +13,7 @@ use crate::{
     output::table::visible,
     testnet::DEFAULT_DIR,
 };
-use client::{BAD_CERTIFICATE_CODE, Client, api::StatusDocument, paths};
+use client::{BAD_CERTIFICATE_CODE, Client, api::Status, paths};
 use ledger::{hash::ChainId, units::Power};
 use node::config::{NodeDir, wait_for_ending_processes};
 use recovery::{restore::replay::Recovery, trust::read_genesis};
@@ -130,13 +130,13 @@ fn remote_nodes(folders: &BTreeSet<PathBuf>) -> Vec<Client> {
 /// Fails if the nodes that answer have a quorum, or if one of them gets a new block.
 fn refuse_live_remotes(nodes: &[Client], old: &Recovery) -> Result {
     let ask = |node: &Client| {
-        let answer: StatusDocument = node.get_within(paths::STATUS, REMOTE_TIMEOUT).ok()?;
-        (answer.status.chain_id == old.last.chain_id).then_some(answer)
+        let answer: Status = node.get_within(paths::STATUS, REMOTE_TIMEOUT).ok()?;
+        (answer.chain_id == old.last.chain_id).then_some(answer)
     };
-    let gets_block = |node: &Client, first: &StatusDocument| {
+    let gets_block = |node: &Client, first: &Status| {
         let deadline = Instant::now() + WATCH_TIMEOUT;
-        while let Some(StatusDocument { status, .. }) = ask(node) {
-            if status.height > first.status.height {
+        while let Some(status) = ask(node) {
+            if status.height > first.height {
                 return true;
             }
             if status.stands_still_seconds.is_some() || Instant::now() >= deadline {
@@ -149,7 +149,7 @@ fn refuse_live_remotes(nodes: &[Client], old: &Recovery) -> Result {
     let answers = ask_all(nodes, |node| {
         let first = ask(node)?;
         let is_live = gets_block(node, &first);
-        Some((node.name().to_owned(), first.status.public_key, is_live))
+        Some((node.name().to_owned(), first.public_key, is_live))
     });
     let answers = Vec::from_iter(answers.into_iter().flatten());
     let voters = old.state.next_validators();

@@ -35,7 +35,7 @@ fn as_own_node(context: &Context, client: &Client) -> Option<Client> {
     NodeDir::new(&context.dir).config().ok()?;
     let own = running_client(context.members().ok()?.first()?)?;
     let key = |node: &Client| {
-        let answer = node.get_within::<api::StatusDocument>(paths::STATUS, REMOTE_TIMEOUT);
+        let answer = node.get_within::<api::Status>(paths::STATUS, REMOTE_TIMEOUT);
         Some(answer.ok()?.node_key())
     };
     (key(&own)? == key(client)?).then_some(own)

@@ -27,16 +27,24 @@ use crate::{
         submit::dry_run_status,
     },
 };
-use client::{
-    Client,
-    api::{Extended, TransactionFacts},
-};
+use client::{Client, api::TransactionAnswer};
 use ledger::{
     keys::SecretKey,
     members::NetworkChange,
     state::entries::APPROVAL_BLOCKS,
     transaction::{Operation, SignedTransaction},
 };
+use serde::Serialize;
+
+#[derive(Serialize)]
+struct ApprovalDocument<'a> {
+    #[serde(flatten)]
+    result: &'a WithApproval<TransactionAnswer>,
+    #[serde(flatten)]
+    closing: Option<Closing>,
+    #[serde(flatten)]
+    admitted: still_admitted::StillAdmitted,
+}
 
 /// Approves with the key `named`, or else with that of the node's folder, or those of the testnet.
 pub fn run(context: &Context, args: &TxArgs, named: Option<SecretKey>) -> Result {
@@ -104,7 +112,11 @@ pub fn run(context: &Context, args: &TxArgs, named: Option<SecretKey>) -> Result
         Some(key) => approving.by(&key)?,
         None => approving.by_all()?,
     };
-    let document = Extended::new(Extended::new(&result, closing), admitted);
+    let document = ApprovalDocument {
+        result: &result,
+        closing,
+        admitted,
+    };
     context.out.result(&document, || result.text());
     Ok(())
 }
@@ -224,7 +236,7 @@ fn dry_run(approving: &Approving<'_>, keys: &[SecretKey]) -> Result {
     let first = keys.first().ok_or_else(|| no_validator_key(context))?;
     let sender = sender(approving.client, context)?;
     let operations = approving.operations(first.address(), &[]);
-    let answer = sender.dry_run_explained(first, &operations, approving.options)?;
+    let mut answer = sender.dry_run(first, &operations, approving.options)?;
     let is_refused = answer.code.is_some();
     let signers = keys.iter().filter(|_| !is_refused).map(SecretKey::address);
     let signers = Vec::from_iter(signers);
@@ -238,12 +250,11 @@ fn dry_run(approving: &Approving<'_>, keys: &[SecretKey]) -> Result {
             .flat_map(|removal| removal.second_pairs(!progress.quorum)),
     );
     let approval = Some(progress);
-    let mut facts = TransactionFacts::of_user(&operations, None, None);
-    facts.failure.clone_from(&answer.code);
+    answer.facts.describe(&operations, None);
+    answer.facts.failure.clone_from(&answer.code);
     context.out.result(
         &WithApproval {
             answer,
-            facts,
             approval,
             member_removal,
         },
@@ -311,13 +322,16 @@ pub fn send_signed(
         return Err(Failure::new(Exit::Refused, "still_member", message)
             .help("sign again with --remove-member, or send this one with --keep-member"));
     }
-    let answer = sender(client, context)?.send_signed_explained(signed, args.options().wait);
+    let answer = sender(client, context)?.send_signed(signed, args.options().wait);
     let answer = answer.map_err(|error| approving.explain(error.into()))?;
     let result = approving.finish(answer, &[signer])?;
+    let document = ApprovalDocument {
+        result: &result,
+        closing: None,
+        admitted,
+    };
     context
         .out
-        .result(&findings.beside(Extended::new(&result, admitted)), || {
-            result.text()
-        });
+        .result(&findings.beside(document), || result.text());
     Ok(())
 }

@@ -121,7 +121,7 @@ fn send_signed(context: &Context, args: &TxArgs, names: &Names, file: &Path) -> 
     {
         return approve::send_signed(context, args, (&client, &findings), &change, &signed);
     }
-    let answer = sender(&client, context)?.send_signed_explained(&signed, args.options().wait);
+    let answer = sender(&client, context)?.send_signed(&signed, args.options().wait);
     submission.show(answer, &transaction.operations, &findings)
 }
 

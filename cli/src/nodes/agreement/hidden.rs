@@ -33,9 +33,7 @@ pub(super) fn attested_roots(
             if signed.height <= height
                 && known.is_none_or(|known| known.height < signed.height)
                 && unchecked.remove(&signed.validator)
-                && let Ok(verified) = signed
-                    .attestation()
-                    .verify(&source.document.status.chain_id)
+                && let Ok(verified) = signed.attestation().verify(&source.status.chain_id)
             {
                 newest.insert(verified.node, verified.claim);
             }

@@ -21,7 +21,7 @@ pub use verdict::{ComparedRoot, RootReference, RootSource, RootVerdict, UnknownR
 
 use client::{
     Client,
-    api::{ListedNode, StatusDocument},
+    api::{ListedNode, Status},
 };
 use ledger::{
     hash::StateRoot,
@@ -42,7 +42,7 @@ pub struct AnsweringNode {
     pub client: Client,
     /// The time for each further request.
     pub limit: Duration,
-    pub document: StatusDocument,
+    pub status: Status,
 }
 
 #[derive(Clone, Debug)]
@@ -69,7 +69,7 @@ impl NodeToCompare {
     pub fn answering(node: AnsweringNode, role: ComparisonRole) -> Self {
         Self {
             name: without_passwords(node.client.name()),
-            key: Some(node.document.status.public_key),
+            key: Some(node.status.public_key),
             answer: Ok(node),
             role,
         }

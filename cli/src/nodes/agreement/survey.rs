@@ -39,7 +39,7 @@ impl<'a> Survey<'a> {
         }
         // With --node, the nodes may run another chain than the default folder.
         if let Some(first) = nodes.iter().find_map(SurveyedNode::answer) {
-            let chain = first.document.status.chain_id;
+            let chain = first.status.chain_id;
             options.certifier = options.certifier.filter(|one| one.applies_to(chain));
         }
         Self {
@@ -73,7 +73,7 @@ impl<'a> Survey<'a> {
         let mut ranked =
             Vec::from_iter(answering.filter_map(|(at, node)| Some((at, node.answer()?))));
         ranked.sort_by_key(|(at, answer)| {
-            let status = &answer.document.status;
+            let status = &answer.status;
             let is_healthy = status.ready && status.spaces.is_empty();
             Reverse((
                 answer.keeps(height),
@@ -114,7 +114,7 @@ impl<'a> Survey<'a> {
         }
         let found = ask_all(&Vec::from_iter(self.claimed_heights()), |&height| {
             let ranked = self.ranked(height).into_iter();
-            let ahead = ranked.filter(|(_, answer)| answer.document.status.height > height);
+            let ahead = ranked.filter(|(_, answer)| answer.status.height > height);
             ahead
                 .take(SOURCES_MAX)
                 .find_map(|(at, answer)| Some((at, height, answer.root(height).ok()?)))
@@ -195,7 +195,7 @@ impl<'a> Survey<'a> {
             .nodes
             .iter()
             .filter_map(SurveyedNode::answer)
-            .map(|one| &one.document.status);
+            .map(|one| &one.status);
         let is_spare = answers.any(|status| status.public_key == key && status.validator);
         (is_validator && !is_spare).then_some(key)
     }
@@ -208,7 +208,7 @@ impl<'a> Survey<'a> {
     /// The nodes that follow the chain. Others may have missed that a validator has diverged.
     fn current_sources(&self) -> impl Iterator<Item = &AnsweringNode> {
         let answering = self.nodes.iter().filter_map(SurveyedNode::answer);
-        answering.filter(|one| one.document.status.ready && one.document.status.spaces.is_empty())
+        answering.filter(|one| one.status.ready && one.status.spaces.is_empty())
     }
 
     fn add_attestations(&mut self) {
@@ -255,8 +255,8 @@ impl<'a> Survey<'a> {
         if self.current_sources().next().is_none() {
             return Some("no node that answers gets new blocks".into());
         }
-        let absent = (self.current_sources())
-            .find_map(|one| one.document.absence.absent_validators.as_ref());
+        let absent =
+            (self.current_sources()).find_map(|one| one.status.absence.absent_validators.as_ref());
         if absent
             .into_iter()
             .flatten()
@@ -274,7 +274,7 @@ impl<'a> Survey<'a> {
     fn certified_from(&self) -> Option<Height> {
         let first = self.options.certifier?.first_height;
         let kept = (self.nodes.iter())
-            .filter_map(|node| Some(&node.answer()?.document.status))
+            .filter_map(|node| Some(&node.answer()?.status))
             .filter(|status| status.height >= first)
             .map(|status| {
                 status
@@ -318,7 +318,7 @@ impl<'a> Survey<'a> {
         }
         let heights: Vec<Height> = (self.nodes.iter())
             .filter(|node| node.is_selected())
-            .filter_map(|node| Some(&node.answer()?.document.status))
+            .filter_map(|node| Some(&node.answer()?.status))
             .filter(|status| status.spaces.is_empty() && status.state_root.is_some())
             .map(|status| status.height)
             .collect();

@@ -29,7 +29,7 @@ impl SurveyedNode {
                 .iter()
                 .find(is_same)
                 .map(|first| first.node.name.clone());
-            let status = &answer.document.status;
+            let status = &answer.status;
             if only_height.is_none() {
                 claims
                     .roots
@@ -81,20 +81,19 @@ impl SurveyedNode {
 impl AnsweringNode {
     /// The two nodes of a signer have one validator's key, and are still two.
     fn is_same(&self, other: &Self) -> bool {
-        self.document.status.name == other.document.status.name
-            && self.document.node_key() == other.document.node_key()
+        self.status.name == other.status.name && self.status.node_key() == other.status.node_key()
     }
 
     /// A diverged node halts before it commits the block whose root it cannot reproduce.
     fn diverged_at(&self) -> Option<Height> {
-        let status = &self.document.status;
+        let status = &self.status;
         status.alarm.as_ref()?;
         status.disputed.max(Some(status.height.next()))
     }
 
     /// Whether its status suggests that it has this block's header.
     pub(super) fn keeps(&self, height: Height) -> bool {
-        let status = &self.document.status;
+        let status = &self.status;
         height <= status.height
             && status
                 .earliest_block
@@ -102,7 +101,7 @@ impl AnsweringNode {
     }
 
     pub(super) fn root(&self, height: Height) -> RootAnswer {
-        let status = &self.document.status;
+        let status = &self.status;
         if status.state_root.is_none() {
             return Err(NO_STATE.into());
         }

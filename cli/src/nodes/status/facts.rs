@@ -68,11 +68,7 @@ pub(super) fn ask_further_nodes(dir: &Path, asked: &[KnownNode]) -> Vec<Status> 
     nodes.retain(|node| !asked.iter().any(|other| other.is_same(node)));
     nodes.truncate(REMOTES_MAX);
     let ask = |node: &KnownNode| node.status(&node.client().ok()?, node.timeout()).ok();
-    ask_all(&nodes, ask)
-        .into_iter()
-        .flatten()
-        .map(|answer| answer.status)
-        .collect()
+    ask_all(&nodes, ask).into_iter().flatten().collect()
 }
 
 /// Whether one of the other nodes is ahead of `node`, and has committed a block recently.

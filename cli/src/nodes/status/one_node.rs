@@ -269,8 +269,8 @@ impl NodeStatus {
         limit: Duration,
     ) -> Option<AnsweringNode> {
         let asked = now();
-        let answer = match known.status(client, limit) {
-            Ok(answer) => answer,
+        let status = match known.status(client, limit) {
+            Ok(status) => status,
             Err(mut failure) => {
                 failure.message = without_passwords(&failure.message);
                 if known
@@ -284,41 +284,39 @@ impl NodeStatus {
                 return None;
             }
         };
-        let document = answer.clone();
         let measure = |clock| ClockOffset::measure(clock, asked, now());
-        let offset = answer
+        let offset = status
             .clock
             .and_then(measure)
             .filter(|offset| offset.is_too_large());
         let own_clock = "that of the machine that runs this command";
-        let status = answer.status;
         self.answer = AnswerFacts {
             problems: status.problems.clone(),
-            remedies: answer.remedies,
+            remedies: status.remedies.clone(),
             wrong_clock: offset.map(|offset| offset.problem("its clock", own_clock)),
             has_diverged: status.alarm.is_some(),
             is_syncing: status.sync.is_some(),
             is_stalled: status.stands_still_seconds.is_some(),
             is_starting: !status.ready || status.validator && !status.voting,
         };
-        self.sent_transactions = answer.last_block_sent_transactions;
-        self.signer = answer.signer.map(|signer| signer.state);
-        self.notices = answer.notices;
-        self.faults = answer.faults;
-        self.fill(status, answer.absence);
+        self.fill(status.clone());
         Some(AnsweringNode {
             client: client.clone(),
             limit,
-            document,
+            status,
         })
     }
 
-    fn fill(&mut self, status: api::Status, absence: Absence) {
+    fn fill(&mut self, status: api::Status) {
         // The URL has a field of its own.
         if is_node_address(&self.name) {
             self.name = status.name;
         }
-        self.absence = absence;
+        self.absence = status.absence;
+        self.sent_transactions = status.last_block_sent_transactions;
+        self.signer = status.signer.map(|signer| signer.state);
+        self.notices = status.notices;
+        self.faults = status.faults;
         self.version = Some(status.version);
         self.chain_id = Some(status.chain_id);
         self.earliest_block = status.earliest_block;

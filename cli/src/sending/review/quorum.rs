@@ -54,7 +54,7 @@ pub fn check(review: &Review<'_>, changes: &[(Address, Power)]) -> Result {
             _ => running.extend(after.keys().filter(|node| !before.contains_key(node))),
         }
         // A peer whose signer is down follows the chain, too.
-        let absence = review.get::<api::StatusDocument>(paths::STATUS)?.absence;
+        let absence = review.get::<api::Status>(paths::STATUS)?.absence;
         for absent in absence.absent_validators.iter().flatten() {
             running.remove(&absent.address);
         }
@@ -121,16 +121,15 @@ fn local_nodes(
         let address = member.dir.validator_key().ok()?.address();
         validators.get(&address)?;
         let ask = |client: client::Client| client.get_within(paths::STATUS, PROBE_TIMEOUT).ok();
-        let Some::<api::StatusDocument>(answer) = client.and_then(ask) else {
+        let Some::<api::Status>(status) = client.and_then(ask) else {
             return Some((address, false));
         };
         let can_sign = |signer: api::SignerStatus| matches!(&*signer.state, "active" | "spare");
-        let status = answer.status;
         let can_vote = status.spaces.is_empty()
             && status.alarm.is_none()
-            && answer.signer.is_none_or(can_sign);
+            && status.signer.is_none_or(can_sign);
         // A private chain may admit a node only with this change.
-        let is_cut_off = status.peers == 0 && (status.validator || !answer.private);
+        let is_cut_off = status.peers == 0 && (status.validator || !status.private);
         (!can_vote || !is_cut_off).then_some((address, can_vote))
     });
     nodes.collect()

@@ -4,7 +4,7 @@ use crate::{
     blocks::{add_movements, detail},
     extract::EventsQuery,
     handle::NodeView,
-    types::{BlockEvent, ExtendedBlockEvent, Receipt},
+    types::{BlockEvent, Receipt},
 };
 use ledger::{
     block::CommittedBlock,
@@ -72,26 +72,24 @@ impl IndexedBlock {
         node: &dyn NodeView,
         selected: &[u32],
         has_details: bool,
-    ) -> ExtendedBlockEvent {
+    ) -> BlockEvent {
         let committed = &self.committed;
         let (header, all) = (&committed.block.header, &committed.block.transactions);
         let details = || selected.iter().filter_map(|at| detail(committed, *at));
         let ids = selected
             .iter()
             .map(|at| transaction_id(header.protocol_version, &all[*at as usize]));
-        let block = BlockEvent {
+        let mut event = BlockEvent {
             transactions: all.len() as u64,
             reports: self.reports,
             details: has_details.then(|| details().collect()),
             ..BlockEvent::new(header, committed.certificate.round, ids.collect())
         };
-        let receipts = if has_details {
-            Receipt::all_in(all, selected)
-        } else {
-            Vec::new()
-        };
-        let mut event = ExtendedBlockEvent::of(block, receipts);
-        if let Some(details) = &mut event.facts.details {
+        if has_details {
+            event.receipts = Receipt::all_in(all, selected);
+        }
+        event.derive_facts();
+        if let Some(details) = &mut event.details {
             add_movements(node, committed, details);
         }
         event

@@ -357,11 +357,8 @@ impl Listener {
         let has_details = self.filter.has_details();
         let _permit = api.limits.replays.acquire().await;
         api.read(move |node| {
-            Ok(text::encode_block(block.event(
-                node,
-                &selected,
-                has_details,
-            )))
+            let event = block.event(node, &selected, has_details);
+            Ok(text::encode(types::Event::Block(event)))
         })
         .await
     }

@@ -1,6 +1,6 @@
 //! Server-sent events as bytes, which streams can share.
 
-use crate::types::{self, Extended, ExtendedBlockEvent};
+use crate::types;
 use axum::body::Bytes;
 use ledger::units::Height;
 
@@ -13,16 +13,11 @@ pub(super) fn only_id(height: Height) -> Bytes {
 }
 
 pub(super) fn encode(event: types::Event) -> Option<Bytes> {
-    match event {
-        types::Event::Block(block) => encode_block(ExtendedBlockEvent::of(block, Vec::new())),
-        other => encode_as(other.name(), None, &other),
-    }
-}
-
-pub(super) fn encode_block(block: ExtendedBlockEvent) -> Option<Bytes> {
-    let height = block.base.height;
-    let event = Extended::new(types::Event::Block(block.base), block.facts);
-    encode_as(event.base.name(), Some(height), &event)
+    let id = match &event {
+        types::Event::Block(block) => Some(block.height),
+        _ => None,
+    };
+    encode_as(event.name(), id, &event)
 }
 
 pub(super) fn encode_as(

@@ -101,10 +101,11 @@ pub fn announce(published: &PublishedBlock, events: &broadcast::Sender<Event>) {
     let block = &published.block;
     let ids = published.executed.outcomes.iter().map(|(id, _)| *id);
     let reports = block.transactions.iter().filter(|t| t.is_made_by_node());
-    let event = BlockEvent {
+    let mut event = BlockEvent {
         reports: reports.count() as u64,
         ..BlockEvent::new(&block.header, published.certificate.round, ids.collect())
     };
+    event.derive_facts();
     let _ = events.send(Event::Block(event));
 }
 

@@ -7,7 +7,7 @@ use crate::{
     commands::query::{Query, incomplete},
     failure::{Exit, Failure, Result},
 };
-use client::{JoinedHistory, api::ExtendedDetail};
+use client::{JoinedHistory, api::TransactionDetail};
 use ledger::state::entries::Key;
 use serde::Serialize;
 
@@ -18,7 +18,7 @@ const TRANSACTION_BYTES: usize = 700;
 
 #[derive(Serialize)]
 struct Export {
-    transactions: Vec<ExtendedDetail>,
+    transactions: Vec<TransactionDetail>,
     verified: bool,
 }
 
@@ -42,10 +42,8 @@ pub(super) fn run(
         }
         out.note(&format!("warning: {message}"));
     }
-    let mut transactions = ExtendedDetail::all(all.page.transactions, all.receipts);
-    all.movements.add_to(&mut transactions);
     out.document(&Export {
-        transactions,
+        transactions: all.page.transactions,
         verified: all.verified,
     });
     if let Some(next) = all.page.next {
@@ -93,8 +91,6 @@ fn get_pages(
         let older = get(all.page.next.as_deref(), wanted)?;
         all.page.transactions.extend(older.page.transactions);
         all.page.next = older.page.next;
-        all.receipts.extend(older.receipts);
-        all.movements.append(older.movements);
         all.verified &= older.verified;
         // The first page's gaps cover the following pages, unless a node has pruned or failed since.
         if all.missing.is_empty() {

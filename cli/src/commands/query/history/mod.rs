@@ -13,7 +13,7 @@ use crate::{
 use clap::Args;
 use client::{
     JoinedHistory, MissingHeights, ProofChecker,
-    api::{self, ExtendedDetail, History, TransactionDetail},
+    api::{self, History, TransactionDetail},
     get_joined_history, get_program_history, paths,
 };
 use ledger::{hash::Address, state::entries::Key, units::Nonce};
@@ -109,8 +109,7 @@ fn show_page(query: &Query<'_>, subject: &Key, before: Option<&str>, limit: usiz
     let has_sent = account.and_then(|address| has_all_sent(history, address, nonce));
     // Nonces say nothing of the blocks that were not searched.
     let has_sent = has_sent.filter(|has_all| !has_all || missing.is_empty());
-    let mut transactions = ExtendedDetail::all(history.transactions.clone(), joined.receipts);
-    joined.movements.add_to(&mut transactions);
+    let transactions = &history.transactions;
     let document = json!({
         "transactions": transactions,
         "next": history.next,
@@ -194,11 +193,11 @@ fn has_all_sent(history: &History, address: &Address, nonce: Option<Nonce>) -> O
     }
 }
 
-fn row(detail: &ExtendedDetail, names: &Names) -> Vec<String> {
+fn row(detail: &TransactionDetail, names: &Names) -> Vec<String> {
     vec![
-        grouped(detail.base.height.0),
-        short(&detail.base.id),
-        names.name_or_prefix(&detail.base.content.sender),
+        grouped(detail.height.0),
+        short(&detail.id),
+        names.name_or_prefix(&detail.content.sender),
         summary(detail, names),
     ]
 }

@@ -24,6 +24,8 @@ fn sent(by: u8, nonce: u64) -> TransactionDetail {
         time: Default::default(),
         outcome: Code::Applied,
         content: (&signed).into(),
+        facts: Default::default(),
+        inclusion: None,
     }
 }
 

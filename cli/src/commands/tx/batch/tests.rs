@@ -118,7 +118,7 @@ fn what_an_operation_shows_is_what_answers_have_and_a_batch_reads() {
         if let Some(text) = shown["arguments"].as_str() {
             shown["arguments"] = text.parse().unwrap();
         }
-        let action = api::TypedAction::of(operation.meaning()).map(|one| serde_json::json!(one));
+        let action = api::TypedAction::of(&operation.meaning()).map(|one| serde_json::json!(one));
         assert_eq!(
             action.as_ref(),
             (vector["is_action"] == true).then_some(&shown)

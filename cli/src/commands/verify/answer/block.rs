@@ -29,7 +29,8 @@ const DETAILS_NOT_PROVEN: &[&str] = &[
 
 impl SavedAnswer<'_> {
     pub(super) fn block(&self) -> Result<CheckedAnswer> {
-        let block: Block = read(self.document)?;
+        let mut block: Block = read(self.document)?;
+        block.remove_claims();
         if let Err(error) = self.checker.verify_block(&block, &block.height.to_string()) {
             if error.code == "verification_failed" {
                 self.require(&implied_fields(&block))?;

@@ -2,8 +2,8 @@
 
 use super::{FakeNode, STATES_KEPT};
 use crate::handle::{
-    Absence, Backend, BlockName, BoxFuture, ChainReader, ChartSample, Event, HistoryPage, NodeView,
-    Outages, Position, ReadError, Refusal, Snapshot, SnapshotList, StateReader, Status, Submitter,
+    Backend, BlockName, BoxFuture, ChainReader, ChartSample, Event, HistoryPage, NodeView, Outages,
+    Position, ReadError, Refusal, Snapshot, SnapshotList, StateReader, Status, Submitter,
     TransactionStatus, Upgrade, light_block_of,
 };
 use ledger::{
@@ -74,19 +74,11 @@ impl Backend for FakeNode {
         self.inner().members.contains(key)
     }
 
-    fn signer(&self) -> Option<api_types::SignerStatus> {
-        None
-    }
-
     fn genesis(&self) -> &Genesis {
         &self.genesis
     }
 
     fn is_connected(&self, _: &PublicKey) -> Option<bool> {
-        None
-    }
-
-    fn faults(&self) -> Option<Vec<api_types::TestnetFault>> {
         None
     }
 
@@ -104,10 +96,6 @@ impl Backend for FakeNode {
 
     fn charts(&self) -> Vec<ChartSample> {
         Vec::new()
-    }
-
-    fn absence(&self) -> Absence {
-        Absence::default()
     }
 
     fn outages(&self) -> Outages {
@@ -165,6 +153,14 @@ impl NodeView for FakeNode {
             votes_included: None,
             ready: inner.sync.is_none(),
             spaces: vec![],
+            absence: api_types::Absence::default(),
+            clock: None,
+            last_block_sent_transactions: None,
+            private: self.is_private(),
+            signer: None,
+            remedies: Vec::new(),
+            notices: Vec::new(),
+            faults: None,
         }
     }
 
@@ -174,18 +170,6 @@ impl NodeView for FakeNode {
 
     fn nodes(&self) -> api_types::Nodes {
         api_types::Nodes::default()
-    }
-
-    fn remedies(&self) -> Vec<api_types::Remedy> {
-        Vec::new()
-    }
-
-    fn notices(&self) -> Vec<String> {
-        Vec::new()
-    }
-
-    fn sent_transactions(&self) -> Option<u64> {
-        None
     }
 
     fn metrics(&self) -> String {

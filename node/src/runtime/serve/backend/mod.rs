@@ -9,8 +9,8 @@ mod submission;
 
 use crate::{
     handle::{
-        Absence, Backend, BoxFuture, ChartSample, Event, NodeView, Outages, Position, ReadError,
-        Refusal, Snapshot, Submitter,
+        Backend, BoxFuture, ChartSample, Event, NodeView, Outages, Position, ReadError, Refusal,
+        Snapshot, Submitter,
     },
     past::Past,
     runtime::{
@@ -116,10 +116,6 @@ impl Backend for Services {
         self.membership.has(key)
     }
 
-    fn signer(&self) -> Option<api_types::SignerStatus> {
-        self.signer_status()
-    }
-
     fn charts(&self) -> Vec<ChartSample> {
         match self.spaces {
             Some(_) => Vec::new(),
@@ -127,18 +123,10 @@ impl Backend for Services {
         }
     }
 
-    fn faults(&self) -> Option<Vec<api_types::TestnetFault>> {
-        Some(self.faults.as_ref()?.active())
-    }
-
     fn why_abandoned(&self) -> Option<String> {
         let proof = self.diagnostics.went_back();
         let proof = proof.map(|proof| proof.to_string());
         proof.or_else(|| Health::of(self).lost_blocks())
-    }
-
-    fn absence(&self) -> Absence {
-        self.absence.absence()
     }
 
     fn last_vote_age(&self, validator: &PublicKey) -> Option<std::time::Duration> {

@@ -42,18 +42,6 @@ impl NodeView for PinnedNode<'_> {
         self.listed_nodes()
     }
 
-    fn remedies(&self) -> Vec<api_types::Remedy> {
-        self.health().diagnosis().remedies
-    }
-
-    fn notices(&self) -> Vec<String> {
-        self.health().notices()
-    }
-
-    fn sent_transactions(&self) -> Option<u64> {
-        self.chain.tip().sent_transactions
-    }
-
     fn metrics(&self) -> String {
         let status = self.status();
         if self.spaces.is_some() {
@@ -86,7 +74,8 @@ impl PinnedNode<'_> {
         if let Some(snapshot) = &snapshot {
             self.chain.note_height(snapshot.height);
         }
-        let alarm = self.health().diverged();
+        let health = self.health();
+        let (alarm, diagnosis) = (health.diverged(), health.diagnosis());
         let earliest_block = self.chain.first().searched;
         // Without peers, a node cannot know whether other validators have continued the chain.
         let cut_off = peers == 0 && tip.next_validators.len() > 1;
@@ -136,10 +125,19 @@ impl PinnedNode<'_> {
             disputed: services.chain.disputed().as_ref().map(State::height),
             round: services.replica.round(),
             stands_still_seconds: stalled.map(|since| since.as_secs()),
-            problems: self.health().diagnosis().problems,
+            problems: diagnosis.problems,
             votes_included: services.vote_inclusion.recent(),
             ready,
             spaces: Vec::new(),
+            absence: services.absence.absence(),
+            // The API sets it when it answers.
+            clock: None,
+            last_block_sent_transactions: tip.sent_transactions,
+            private: services.membership.is_private(),
+            signer: services.signer_status(),
+            remedies: diagnosis.remedies,
+            notices: health.notices(),
+            faults: services.faults.as_ref().map(|faults| faults.active()),
         }
     }
 
