@@ -24,7 +24,9 @@ fn every_form_of_a_list_has_the_same_rows() {
         r#"{"count": 2, "rows": [{"to": "bob", "amount": 1500}, {"to": "zoë", "amount": "18446744073709551615"}]}"#,
     ] {
         assert_eq!(payments(text).unwrap(), expected, "{text}");
-        let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let marked = format!("\u{feff}{text}");
+        assert_eq!(payments(marked.as_str()).unwrap(), expected, "{text}");
+        let utf16: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
         assert_eq!(payments(utf16).unwrap(), expected, "{text}");
     }
     assert_eq!(
@@ -75,6 +77,8 @@ fn what_could_lose_or_change_a_row_is_refused_with_its_place() {
         ("bob,5\n", "no header with `to` and `amount`"),
         ("to,amount\n", "no rows"),
         ("PK\u{3}\u{4}", "workbook"),
+        ("t\0o\0", "byte order mark"),
+        ("\0t\0o", "byte order mark"),
         (r#"[{"to": "bob", "amount": 5}"#, "may be cut off"),
         (
             r#"[{"to": "bob", "amount": 5, "amount": 6}]"#,

@@ -2,6 +2,7 @@
 //! editors and shells save. The path `-` is standard input.
 
 use super::ConfigError;
+use encoding_rs::UTF_8;
 use std::{
     fs::File,
     io::{self, ErrorKind, Read},
@@ -48,45 +49,21 @@ pub fn read_bytes(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Decodes UTF-8 or UTF-16, with or without a byte order mark.
+/// Decodes UTF-8, or UTF-16 with a byte order mark.
 ///
 /// # Errors
 /// [`ErrorKind::InvalidData`] for any other encoding, because a guess would change the text.
-pub fn decode_text(bytes: Vec<u8>) -> io::Result<String> {
-    let unit: Option<fn([u8; 2]) -> u16> = match bytes.as_slice() {
-        // Without a mark, the first character is ASCII in all formats that are read here.
-        [0xff, 0xfe, ..] | [1..=0x7f, 0, ..] => Some(u16::from_le_bytes),
-        [0xfe, 0xff, ..] | [0, 1..=0x7f, ..] => Some(u16::from_be_bytes),
-        _ => None,
-    };
-    let invalid = |place: &str| {
-        let message = format!("{place} is not text in UTF-8 or UTF-16: save it as UTF-8");
-        io::Error::new(ErrorKind::InvalidData, message)
-    };
-    let text = match (unit, bytes.as_chunks()) {
-        (Some(unit), (pairs, [])) => char::decode_utf16(pairs.iter().copied().map(unit))
-            .collect::<Result<String, _>>()
-            .map_err(|_| invalid("it"))?,
-        (Some(_), _) => return Err(invalid("it")),
-        (None, _) => String::from_utf8(bytes).map_err(|error| {
-            let valid = error
-                .as_bytes()
-                .iter()
-                .take(error.utf8_error().valid_up_to());
-            invalid(&format!(
-                "line {}",
-                1 + valid.filter(|b| **b == b'\n').count()
-            ))
-        })?,
-    };
-    if text.contains('\0') {
-        return Err(invalid("it"));
+pub fn decode_text(bytes: impl AsRef<[u8]>) -> io::Result<String> {
+    let (text, _, has_errors) = UTF_8.decode(bytes.as_ref());
+    // UTF-32, and UTF-16 without a mark, can decode without errors, but then contain NULs.
+    if let Some(at) = text.find(|c| c == '\0' || has_errors && c == char::REPLACEMENT_CHARACTER) {
+        let line = 1 + text[..at].matches('\n').count();
+        let message = format!(
+            "line {line} is not text in UTF-8 or UTF-16 with a byte order mark: save it as UTF-8"
+        );
+        return Err(io::Error::new(ErrorKind::InvalidData, message));
     }
-    Ok(if text.starts_with('\u{feff}') {
-        text.trim_start_matches('\u{feff}').to_owned()
-    } else {
-        text
-    })
+    Ok(text.trim_start_matches('\u{feff}').to_owned())
 }
 
 pub fn read_text(path: &Path) -> Result<String, ConfigError> {
@@ -100,8 +77,9 @@ mod tests {
 
     #[test]
     fn text_is_the_same_in_each_encoding() {
-        let text = "[\"grün 🌍\"]\r\n";
-        for saved in [text.to_owned(), format!("\u{feff}{text}")] {
+        let text = "[\"grün 🌍 \u{fffd}\"]\r\n";
+        assert_eq!(decode_text(text).unwrap(), text);
+        for saved in [format!("\u{feff}{text}"), format!("\u{feff}\u{feff}{text}")] {
             let little = saved.encode_utf16().flat_map(u16::to_le_bytes).collect();
             let big = saved.encode_utf16().flat_map(u16::to_be_bytes).collect();
             for bytes in [little, big, saved.into_bytes()] {
@@ -112,10 +90,14 @@ mod tests {
 
     #[test]
     fn other_encodings_are_refused() {
-        let latin = decode_text(b"[\n\"gr\xfcn\"]".to_vec()).unwrap_err();
+        let latin = decode_text(b"[\n\"gr\xfcn\"]").unwrap_err();
         assert!(latin.to_string().contains("line 2"), "{latin}");
+        for unmarked in [b"[\0]\0", b"\0[\0]"] {
+            let error = decode_text(unmarked).unwrap_err();
+            assert!(error.to_string().contains("byte order mark"), "{error}");
+        }
         for bytes in [&b"\xff\xfe\0\0[\0\0\0"[..], b"\xff\xfe[", b"\xff\xfe\0\xd8"] {
-            decode_text(bytes.to_vec()).unwrap_err();
+            decode_text(bytes).unwrap_err();
         }
     }
 

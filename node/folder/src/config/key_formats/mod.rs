@@ -2,11 +2,12 @@
 //!
 //! `docs/vectors/forms.json` has the verdicts that all readers share.
 
-use super::{error::KeyFormatError, files::decode_text};
+use super::error::KeyFormatError;
 use base64::{
     Engine, alphabet,
     engine::{GeneralPurpose, general_purpose::NO_PAD},
 };
+use encoding_rs::{UTF_8, UTF_16BE, UTF_16LE};
 use ledger::{keys::SecretKey, text::Identity};
 use pkcs8::der::{Decode, Tagged, asn1::AnyRef};
 use serde_json::Value;
@@ -48,7 +49,7 @@ pub fn parse_key(bytes: &[u8]) -> Parsed {
         return parsed;
     }
     let text = text_of(bytes);
-    match text.trim_start_matches('\u{feff}').trim() {
+    match text.trim() {
         text if text.starts_with('{') => from_document(text),
         text if text.contains(PEM_BEGIN) => from_pem(text),
         text => from_hex(text),
@@ -65,9 +66,16 @@ pub fn keys_in(bytes: &[u8]) -> Vec<SecretKey> {
     }
 }
 
-/// The words around a key may be in any encoding.
+/// The words around a key may be in any encoding. The shared verdicts also accept UTF-16 without a
+/// byte order mark.
 fn text_of(bytes: &[u8]) -> String {
-    decode_text(bytes.to_vec()).unwrap_or_else(|_| String::from_utf8_lossy(bytes).into_owned())
+    let unmarked = match bytes {
+        [1..=0x7f, 0, ..] => UTF_16LE,
+        [0, 1..=0x7f, ..] => UTF_16BE,
+        _ => UTF_8,
+    };
+    let (text, _, _) = unmarked.decode(bytes);
+    text.trim_start_matches('\u{feff}').to_owned()
 }
 
 fn from_hex(text: &str) -> Parsed {
