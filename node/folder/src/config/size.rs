@@ -1,49 +1,33 @@
 //! Sizes in bytes, as people type and read them.
 
+use bytesize::ByteSize;
 use ledger::text::parse_number;
 use serde::{Deserializer, de};
 use std::fmt;
 
 /// The largest whole number of TOML.
 const BYTES_MAX: u64 = i64::MAX.unsigned_abs();
-/// More digits after the point say nothing, even of terabytes.
-const DECIMALS_MAX: usize = 12;
 const WANTED: &str = "a size such as 1GiB, 500 MB, or a number of bytes";
 
 /// Reads a size such as `1GiB`, `1.5 GB` or `1_000_000`. As in Kubernetes, `G` and `GB` count in
 /// thousands, and `Gi` and `GiB` in 1,024s. Case does not matter.
 pub fn parse_bytes(text: &str) -> Result<u64, String> {
-    let text = text.trim();
+    let text = text.trim().to_ascii_lowercase();
     let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
-    let malformed = || format!("it must be {WANTED}");
-    let unit = bytes_of_unit(&unit.to_ascii_lowercase()).ok_or_else(malformed)?;
-    let number = number.trim();
-    let (whole, decimals) = match number.split_once('.') {
+    let is_bytes = ["", "b", "byte", "bytes"].contains(&unit);
+    let (whole, decimals) = match number.trim().split_once('.') {
         // Without a unit, a point more likely groups digits.
-        Some(parts) if unit > 1 => parts,
+        Some((whole, decimals)) if !is_bytes && !decimals.is_empty() => (whole, decimals),
         _ => (number, "0"),
     };
+    // `ByteSize` does not read grouped digits, as in `1,000 kB`.
     let whole = parse_number(whole).map_err(|why| format!("{why}; write {WANTED}"))?;
-    let is_plain = decimals.len() <= DECIMALS_MAX && decimals.bytes().all(|b| b.is_ascii_digit());
-    let fraction = decimals.parse::<u128>().ok().filter(|_| is_plain);
-    let fraction = fraction.ok_or_else(malformed)? * unit;
-    let bytes = u128::from(whole) * unit + decimals.bytes().fold(fraction, |rest, _| rest / 10);
-    let bytes = u64::try_from(bytes).ok().filter(|b| *b <= BYTES_MAX);
-    bytes.ok_or_else(|| "it is too large".into())
-}
-
-fn bytes_of_unit(unit: &str) -> Option<u128> {
-    if ["", "b", "byte", "bytes"].contains(&unit) {
-        return Some(1);
+    let unit = if is_bytes { "" } else { unit };
+    match format!("{whole}.{decimals}{unit}").parse() {
+        Ok(ByteSize(bytes @ ..=BYTES_MAX)) => Ok(bytes),
+        Ok(_) => Err("it is too large".into()),
+        Err(_) => Err(format!("it must be {WANTED}")),
     }
-    let prefix = unit.strip_suffix('b').unwrap_or(unit);
-    let (prefix, base) = match prefix.strip_suffix('i') {
-        Some(prefix) => (prefix, 1024_u128),
-        None => (prefix, 1000),
-    };
-    let mut powers = ["k", "m", "g", "t"].into_iter().zip(1..);
-    let (_, power) = powers.find(|(known, _)| *known == prefix)?;
-    Some(base.pow(power))
 }
 
 /// A size for people, such as `512 MiB` or `1.5 GiB`, rounded down.
@@ -98,6 +82,8 @@ mod tests {
             ("1,000 kB", 1_000_000),
             ("1_048_576", 1 << 20),
             ("7 bytes", 7),
+            ("+1_0.5\u{a0}k", 10_500),
+            ("0.999999999999TiB", (1 << 40) - 2),
         ] {
             assert_eq!(parse_bytes(text), Ok(bytes), "{text}");
         }
