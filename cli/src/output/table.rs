@@ -2,6 +2,8 @@
 
 pub use ledger::text::shown::{counted, fields, grouped, short, visible};
 
+use textwrap::{Options, WordSplitter};
+
 /// A longer cell does not widen its column, or one large value would be padded into every row.
 const COLUMN_CHARACTERS_MAX: usize = 256;
 
@@ -38,28 +40,10 @@ pub fn or_dash<T: ToString>(value: Option<T>) -> String {
 
 /// Breaks a sentence at spaces, and within words that are too long.
 pub(crate) fn wrap(text: &str, columns: usize) -> Vec<String> {
-    // Characters beyond ASCII may take two columns.
-    let cells = |c: char| if c.is_ascii() { 1 } else { 2 };
-    let mut lines = Vec::new();
-    let mut rest = text;
-    loop {
-        let mut used = 0;
-        let beyond = rest.char_indices().find(|&(at, c)| {
-            used += cells(c);
-            at > 0 && used > columns
-        });
-        let Some((end, next)) = beyond else {
-            lines.push(rest.to_owned());
-            return lines;
-        };
-        let space = rest[..end].rfind(' ').filter(|&at| at > 0 && next != ' ');
-        let (line, after) = rest.split_at(space.unwrap_or(end));
-        lines.push(line.trim_end().to_owned());
-        rest = after.trim_start();
-        if rest.is_empty() {
-            return lines;
-        }
-    }
+    // An option such as `--keep-bytes` must stay in one line.
+    let options = Options::new(columns).word_splitter(WordSplitter::NoHyphenation);
+    let lines = textwrap::wrap(text, options);
+    lines.into_iter().map(String::from).collect()
 }
 
 #[cfg(test)]
