@@ -2,23 +2,28 @@
 
 use crate::backup::{BackupJob, BackupProgress};
 use client::{Error, Result};
+use hyper::{Request, Response, StatusCode, header, server::conn::http1, service::service_fn};
+use hyper_util::rt::TokioIo;
 use ledger::units::{Height, TimestampMs};
 use std::{
     collections::BTreeSet,
-    io::{self, Read, Write},
-    net::{SocketAddr, TcpListener, TcpStream},
+    future, io,
+    net::SocketAddr,
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     thread,
     time::{Duration, Instant},
 };
+use tokio::{net::TcpListener, runtime, time};
 
 /// A backup that hangs or cannot keep up is not ready after this long.
 const BEHIND_MAX: Duration = Duration::from_secs(30);
-/// Requests are answered one by one, so each gets only this long, and this many bytes.
+/// Requests are answered one by one, so that idle clients take no file descriptors from the backup.
+/// Each gets only this long, and this many bytes.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 const REQUEST_BYTES_MAX: usize = 8 << 10;
 /// The pause after a failed accept, whose usual cause is a lack of file descriptors.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+const CONTENT_TYPE: &str = "text/plain; version=0.0.4";
 
 #[derive(Clone, Debug, Default)]
 pub struct BackupMonitor(Arc<Mutex<BackupState>>);
@@ -58,38 +63,30 @@ impl BackupMonitor {
             Error::failed("port_taken", format!("cannot listen on {address}: {error}"))
                 .help("choose another address with --http")
         };
-        let (listener, monitor) = (TcpListener::bind(address).map_err(failed)?, self.clone());
-        thread::spawn(move || {
-            for stream in listener.incoming() {
-                match stream {
-                    Ok(stream) => drop(monitor.answer(&stream)),
-                    Err(_) => thread::sleep(ACCEPT_PAUSE),
-                }
-            }
-        });
+        let runtime = runtime::Builder::new_current_thread().enable_all().build();
+        let (runtime, monitor) = (runtime.map_err(failed)?, self.clone());
+        let listener = runtime.block_on(TcpListener::bind(address));
+        let listener = listener.map_err(failed)?;
+        thread::spawn(move || runtime.block_on(monitor.answer_requests(listener)));
         Ok(())
     }
 
-    fn answer(&self, mut stream: &TcpStream) -> io::Result<()> {
-        let (begun, mut head, mut length) = (Instant::now(), [0; REQUEST_BYTES_MAX], 0);
-        while !head[..length].ends_with(b"\r\n\r\n") {
-            // A timeout of zero is an error.
-            stream.set_read_timeout(Some(REQUEST_TIMEOUT.saturating_sub(begun.elapsed())))?;
-            match stream.read(&mut head[length..])? {
-                0 => return Ok(()),
-                count => length += count,
-            }
+    async fn answer_requests(&self, listener: TcpListener) {
+        let answer = service_fn(|request: Request<_>| {
+            let (status, body) = self.state().page(request.uri().path());
+            let head = Response::builder().header(header::CONTENT_TYPE, CONTENT_TYPE);
+            future::ready(head.status(status).body(body))
+        });
+        let mut http = http1::Builder::new();
+        http.keep_alive(false).max_buf_size(REQUEST_BYTES_MAX);
+        loop {
+            let Ok((stream, _)) = listener.accept().await else {
+                time::sleep(ACCEPT_PAUSE).await;
+                continue;
+            };
+            let connection = http.serve_connection(TokioIo::new(stream), answer);
+            let _ = time::timeout(REQUEST_TIMEOUT, connection).await;
         }
-        let head = String::from_utf8_lossy(&head[..length]);
-        let (status, body) = self
-            .state()
-            .page(head.split([' ', '?']).nth(1).unwrap_or_default());
-        let response = format!(
-            "HTTP/1.1 {status}\r\ncontent-type: text/plain; version=0.0.4\r\n\
-             content-length: {}\r\nconnection: close\r\n\r\n{body}",
-            body.len()
-        );
-        stream.write_all(response.as_bytes())
     }
 
     fn state(&self) -> MutexGuard<'_, BackupState> {
@@ -98,12 +95,15 @@ impl BackupMonitor {
 }
 
 impl BackupState {
-    fn page(&self, path: &str) -> (&'static str, String) {
+    fn page(&self, path: &str) -> (StatusCode, String) {
         match (path, self.problem()) {
-            ("/metrics", _) => ("200 OK", self.metrics()),
-            ("/health", _) | ("/ready", None) => ("200 OK", "ok\n".into()),
-            ("/ready", Some(why)) => ("503 Service Unavailable", format!("{why}\n")),
-            _ => ("404 Not Found", "use /health, /ready or /metrics\n".into()),
+            ("/metrics", _) => (StatusCode::OK, self.metrics()),
+            ("/health", _) | ("/ready", None) => (StatusCode::OK, "ok\n".into()),
+            ("/ready", Some(why)) => (StatusCode::SERVICE_UNAVAILABLE, format!("{why}\n")),
+            _ => (
+                StatusCode::NOT_FOUND,
+                "use /health, /ready or /metrics\n".into(),
+            ),
         }
     }
 
