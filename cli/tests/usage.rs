@@ -168,7 +168,7 @@ fn the_version_is_a_json_field() {
     assert_eq!(document["commit"], env!("TINTYPE_BUILD_COMMIT"));
     assert_eq!(document["chain_protocols"][0], 5);
     assert_eq!(document["chain_protocols"][1], 6);
-    assert_eq!(document["peer_protocols"][0], 4);
+    assert_eq!(document["peer_protocols"][0], 10);
 }
 
 #[test]

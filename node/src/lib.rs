@@ -13,5 +13,5 @@ pub mod signer;
 pub use node_api::handle;
 use node_api::tasks;
 pub use node_folder::{audit, config, earlier_logs, past, platform, versions};
-pub use p2p::{Multiaddr, PROTOCOL_VERSIONS as PEER_PROTOCOLS, Peer};
+pub use p2p::{Multiaddr, PEER_PROTOCOL, Peer};
 pub use replica;

@@ -2,16 +2,17 @@
 
 use crate::{
     admission::Admission,
+    delivery::{DeliveryId, PublishOutcome, Verdict},
     direct::Link,
     error::RequestError,
     faults::Fault,
     frames::EncodedRequest,
-    gossip::{Channel, DeliveryId, PublishOutcome, Verdict},
     lock,
     metrics::Counters,
     origin::Origin,
     peer::{Peer, PeerInfo},
     shaping::ShapingRules,
+    versions::Software,
 };
 use ledger::keys::PublicKey;
 use libp2p::Multiaddr;
@@ -19,16 +20,14 @@ use std::{
     collections::HashMap,
     net::{IpAddr, Ipv4Addr},
     sync::Mutex,
+    time::Instant,
 };
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{oneshot, watch};
 
 /// A command to the network task.
 pub(crate) enum Command {
     Publish {
-        channel: Channel,
         data: Vec<u8>,
-        /// `None` for all peers.
-        to: Option<Vec<Peer>>,
         done: oneshot::Sender<PublishOutcome>,
     },
     Verdict {
@@ -56,12 +55,6 @@ pub(crate) enum Command {
     },
 }
 
-/// The task's ends of the two command queues.
-pub(crate) struct CommandQueues {
-    pub(crate) commands: mpsc::Receiver<Command>,
-    pub(crate) bulk: mpsc::Receiver<Command>,
-}
-
 /// The state that the handle and the network task share.
 #[derive(Default)]
 pub(crate) struct SharedState {
@@ -76,7 +69,9 @@ pub(crate) struct SharedState {
     /// The last argument of [`crate::Network::introduce`], until the task takes it.
     pub(crate) introduced: Mutex<Vec<(Peer, Vec<Multiaddr>)>>,
     /// The peer that last reported another process with this node's key, and when that expires.
-    pub(crate) shared_key: Mutex<Option<(Peer, std::time::Instant)>>,
+    pub(crate) shared_key: Mutex<Option<(Peer, Instant)>>,
+    /// The last notable peer that was refused for its version, and when that expires.
+    pub(crate) outdated: Mutex<Option<(Peer, Software, Instant)>>,
     stand_ins: Mutex<StandIns>,
 }
 
@@ -98,11 +93,6 @@ impl SharedState {
         info.map_or(Ipv4Addr::UNSPECIFIED.into(), |info| {
             Origin::of(&info.address).address()
         })
-    }
-
-    pub(crate) fn protocol_of(&self, peer: Peer) -> Option<u32> {
-        let peers = lock(&self.peers);
-        Some(peers.iter().find(|info| info.peer == peer)?.protocol)
     }
 
     pub(crate) fn set_peers(&self, peers: Vec<PeerInfo>) {

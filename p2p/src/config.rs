@@ -26,11 +26,9 @@ pub struct Config {
     pub peers: Vec<Multiaddr>,
     /// The name servers for `/dnsaddr`. If there are none, those of `/etc/resolv.conf` are asked.
     pub name_servers: Vec<SocketAddr>,
-    /// Whether this node subscribes to gossip and forwards it. A node that does not costs its peers no bandwidth. Peers
-    /// notice it when it sends requests.
-    pub receives_gossip: bool,
-    /// Whether this node has direct streams. Its peers then send it only what it asks for.
-    pub has_direct_streams: bool,
+    /// Whether this node has direct streams, and subscribes to gossip. Otherwise it only sends and
+    /// answers requests, and peers notice it when it sends one.
+    pub receives_messages: bool,
     /// Whether this node asks for the addresses of other peers, dials them, and passes them on.
     pub discovers: bool,
     /// The first argument of [`crate::Network::admit`]. It counts before any port is open.
@@ -52,8 +50,7 @@ impl Config {
             advertise: Vec::new(),
             peers: Vec::new(),
             name_servers: Vec::new(),
-            receives_gossip: true,
-            has_direct_streams: false,
+            receives_messages: true,
             discovers: true,
             admitted: None,
             shaping: ShapingRules::default(),
@@ -77,11 +74,11 @@ pub struct Limits {
     pub request_timeout: Duration,
     /// The maximum size of an answer that this node accepts, in bytes.
     pub response_bytes_max: u32,
-    /// The maximum rate of new gossip messages from one peer. After a pause, a burst of twice as many is accepted. The
+    /// The maximum rate of new messages from one peer. After a pause, a burst of twice as many is accepted. The
     /// default is several times what all nodes of a loaded network produce together, because one peer may forward
     /// everything. It is also low enough that the ids of all messages within [`crate::DUPLICATE_CACHE_TIME`] take only
     /// some 20 MB. Messages above the rate are ignored, and a peer that goes far beyond it is blocked.
-    pub gossip_per_second_max: u32,
+    pub messages_per_second_max: u32,
     /// The pause before a lost peer is dialled again. It doubles with each failure.
     pub redial_first: Duration,
     /// The maximum pause between dials. After a network failure a node is connected again within this time.
@@ -98,7 +95,7 @@ impl Default for Limits {
             connections_max: 96,
             request_timeout: Duration::from_secs(10),
             response_bytes_max: crate::RESPONSE_BYTES_MAX,
-            gossip_per_second_max: 10_000,
+            messages_per_second_max: 10_000,
             redial_first: Duration::from_millis(500),
             redial_max: Duration::from_secs(5),
             faults_max: 3,

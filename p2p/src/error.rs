@@ -42,7 +42,6 @@ pub enum RequestError {
     /// The peer is not connected, or disconnected during the request.
     #[error("the peer is not connected")]
     Disconnected,
-    /// The peer refused to answer, or its version of the protocol lacks the request.
     #[error("the peer refused to answer")]
     Refused,
     /// The answer or the request is larger than allowed.

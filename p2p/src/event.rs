@@ -1,8 +1,8 @@
 //! Events from the network to the node.
 
 use crate::{
+    delivery::Delivery,
     frames::RESPONSE_BYTES_MAX,
-    gossip::Delivery,
     messages::{Request, Response, WireResponse},
     peer::Peer,
 };
@@ -25,7 +25,7 @@ pub enum Event {
         request: Request,
         reply: Reply,
     },
-    /// A peer of another chain or protocol version was disconnected.
+    /// A peer of another chain was disconnected.
     WrongChain {
         peer: Peer,
         /// The peer's protocol version, which should be `tintype/VERSION/CHAIN`.

@@ -21,7 +21,7 @@ pub enum Fault {
     WrongContent,
     /// The peer sent bytes that cannot be decoded.
     Malformed,
-    /// The peer forwarded gossip that the node has rejected.
+    /// The peer sent a message that the node has rejected.
     Rejected,
     /// The peer sent more messages than any honest peer can.
     Flood,

@@ -4,22 +4,22 @@ use crate::{
     Event, Fault, Metrics, Multiaddr, Peer, PeerInfo, PublishOutcome, Request, Response, Verdict,
     admission::Notice,
     batch_size::BatchSize,
-    commands::{Command, CommandQueues, SharedState},
+    commands::{Command, SharedState},
     config::Config,
+    delivery::{Channel, DeliveryId},
     direct::{Bulk, DirectLink, GREETING_BYTES_MAX, Link},
     error::{Error, PublishError, RequestError},
     frames::{AnswerProgress, EncodedRequest},
-    gossip::{Channel, DeliveryId, EDITION_BYTES, FIRST_EDITION},
     lock,
     messages::{WireRequest, WireResponse},
     metrics::{add, add_bytes},
     shaping::ShapingRules,
     task,
+    versions::Software,
 };
 use ledger::{codec, keys::PublicKey};
 use std::{
-    collections::{HashMap, hash_map::RandomState},
-    hash::{BuildHasher, Hasher},
+    collections::HashMap,
     net::IpAddr,
     pin::Pin,
     sync::{Arc, Mutex, atomic::Ordering},
@@ -30,9 +30,6 @@ use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
 /// The capacity of the queue of commands to the network task, which processes tens of thousands per second.
 const COMMANDS_MAX: usize = 8192;
-/// The capacity of the separate queue for publications on the other channels, so that consensus messages never wait
-/// behind them.
-const BULK_MAX: usize = 256;
 /// The maximum number of unanswered requests to all peers together. Further ones wait.
 const REQUESTS_OUT_MAX: usize = 256;
 /// The maximum number of requests to one peer, including waiting ones. Further ones fail immediately. A few
@@ -49,20 +46,11 @@ pub struct Network(Arc<Inner>);
 
 struct Inner {
     commands: mpsc::Sender<Command>,
-    bulk: mpsc::Sender<Command>,
     requests: Semaphore,
     requests_to: Mutex<HashMap<Peer, usize>>,
     batch_size: BatchSize,
     shared: Arc<SharedState>,
     local: Peer,
-}
-
-fn new_edition() -> [u8; EDITION_BYTES] {
-    // The standard library's hasher has a new random seed each time. The number only has to differ from earlier
-    // ones.
-    let seed = RandomState::new().build_hasher().finish();
-    let edition = u32::try_from(seed & 0xffff_ffff).unwrap_or(1).max(1);
-    edition.to_be_bytes()
 }
 
 impl Network {
@@ -77,16 +65,10 @@ impl Network {
         let shared = Arc::new(SharedState::default());
         shared.admission.set_chain(&config.chain);
         shared.admission.set(config.admitted.as_deref());
-        let (commands, commands_receiver) = mpsc::channel(COMMANDS_MAX);
-        let (bulk, bulk_receiver) = mpsc::channel(BULK_MAX);
-        let queues = CommandQueues {
-            commands: commands_receiver,
-            bulk: bulk_receiver,
-        };
-        let events = task::start(config, Arc::clone(&shared), queues).await?;
+        let (commands, queue) = mpsc::channel(COMMANDS_MAX);
+        let events = task::start(config, Arc::clone(&shared), queue).await?;
         let network = Self(Arc::new(Inner {
             commands,
-            bulk,
             requests: Semaphore::new(REQUESTS_OUT_MAX),
             requests_to: Mutex::default(),
             batch_size: BatchSize::default(),
@@ -112,11 +94,6 @@ impl Network {
     /// Whether the peer is connected, or is this node.
     pub fn reaches(&self, peer: Peer) -> bool {
         peer == self.0.local || self.peers().iter().any(|info| info.peer == peer)
-    }
-
-    /// Whether a connected peer is known to speak this version of the peer protocol.
-    pub fn speaks(&self, peer: Peer, version: u32) -> bool {
-        self.0.shared.protocol_of(peer) >= Some(version)
     }
 
     /// The address of the machine that a peer connects from. All addresses of an IPv6 network of 64 bits count as the same one. It is
@@ -152,7 +129,7 @@ impl Network {
     }
 
     /// Whether configured peers are dialled although they are not admitted, because the list may be
-    /// outdated. They can be asked, but get neither answers nor gossip.
+    /// outdated. They can be asked, but get neither answers nor messages.
     pub fn ask_configured_peers(&self, asks: bool) {
         self.0.shared.admission.set_dials_sources(asks);
     }
@@ -177,6 +154,13 @@ impl Network {
     pub fn witness_of_shared_key(&self) -> Option<Peer> {
         let (peer, expires_at) = (*lock(&self.0.shared.shared_key))?;
         (Instant::now() < expires_at).then_some(peer)
+    }
+
+    /// A peer of this chain that was lately refused because it lacks [`crate::PEER_PROTOCOL`]. An
+    /// unknown peer is reported only if this node has no other.
+    pub fn outdated_peer(&self) -> Option<(Peer, Software)> {
+        let (peer, software, expires_at) = lock(&self.0.shared.outdated).clone()?;
+        (Instant::now() < expires_at).then_some((peer, software))
     }
 
     /// Says which node stands for each validator whose key is with a signer.
@@ -205,71 +189,24 @@ impl Network {
         self.0.shared.counters.read()
     }
 
-    /// Publishes a message to all peers. It is sent even if the [`Publication`] is not awaited.
+    /// Publishes an attestation to all peers. It is sent even if the [`Publication`] is not awaited.
     ///
     /// Publishing the same content again within [`crate::DUPLICATE_CACHE_TIME`] has no effect.
-    pub fn publish(&self, channel: Channel, data: Vec<u8>) -> Result<Publication, PublishError> {
-        self.publish_edition(channel, data, FIRST_EDITION, None)
-    }
-
-    /// Like [`Self::publish`] or [`Self::publish_again`], but only to these peers, and to the few of
-    /// earlier releases that have joined this node's mesh.
-    pub fn publish_to(
-        &self,
-        peers: Vec<Peer>,
-        channel: Channel,
-        data: Vec<u8>,
-        is_repeated: bool,
-    ) -> Result<Publication, PublishError> {
-        let edition = if is_repeated {
-            new_edition()
-        } else {
-            FIRST_EDITION
-        };
-        self.publish_edition(channel, data, edition, Some(peers))
-    }
-
-    /// Publishes a message again, for peers that have connected since or have lost it. For example, votes are repeated
-    /// when consensus makes no progress. Peers accept only consensus messages a second time.
-    pub fn publish_again(
-        &self,
-        channel: Channel,
-        data: Vec<u8>,
-    ) -> Result<Publication, PublishError> {
-        self.publish_edition(channel, data, new_edition(), None)
-    }
-
-    fn publish_edition(
-        &self,
-        channel: Channel,
-        mut data: Vec<u8>,
-        edition: [u8; EDITION_BYTES],
-        to: Option<Vec<Peer>>,
-    ) -> Result<Publication, PublishError> {
-        let (found, max) = (data.len(), channel.bytes_max());
+    pub fn publish(&self, data: Vec<u8>) -> Result<Publication, PublishError> {
+        let (found, max) = (data.len(), Channel::Attestations.bytes_max());
         if found > max {
             return Err(PublishError::TooLarge { found, max });
         }
-        data.extend_from_slice(&edition);
-        let queue = match channel {
-            Channel::Consensus => &self.0.commands,
-            Channel::Transactions | Channel::Attestations => &self.0.bulk,
-        };
         let (done, outcome) = oneshot::channel();
-        let command = Command::Publish {
-            channel,
-            data,
-            to,
-            done,
-        };
-        queue.try_send(command).map_err(|error| match error {
+        let queued = self.0.commands.try_send(Command::Publish { data, done });
+        queued.map_err(|error| match error {
             mpsc::error::TrySendError::Full(_) => PublishError::Busy,
             mpsc::error::TrySendError::Closed(_) => PublishError::Stopped,
         })?;
         Ok(Publication(outcome))
     }
 
-    /// The peers that get consensus messages, and their greetings.
+    /// The connected peers, with their direct streams and greetings.
     pub fn links(&self) -> watch::Receiver<Vec<Link>> {
         self.0.shared.links.subscribe()
     }
@@ -279,7 +216,7 @@ impl Network {
     pub fn send(&self, to: &DirectLink, messages: &[Arc<[u8]>]) {
         let counters = &self.0.shared.counters;
         for outbox in &to.outboxes {
-            add_bytes(&counters.gossip_slow_peer, outbox.push(messages));
+            add_bytes(&counters.messages_missed, outbox.push(messages));
         }
     }
 
@@ -288,7 +225,7 @@ impl Network {
     pub fn send_bulk(&self, to: &DirectLink, bulk: &[Bulk]) {
         let counters = &self.0.shared.counters;
         for outbox in &to.outboxes {
-            add_bytes(&counters.gossip_slow_peer, outbox.push_bulk(bulk));
+            add_bytes(&counters.messages_missed, outbox.push_bulk(bulk));
         }
     }
 
@@ -306,13 +243,13 @@ impl Network {
 
     /// Reports the node's verdict on a message. Call this once for each [`crate::Delivery`].
     pub fn verdict(&self, id: DeliveryId, from: Peer, verdict: Verdict) {
-        if id.is_direct() && id.channel == Channel::Consensus && verdict == Verdict::Ignore {
+        if id.channel == Channel::Consensus && verdict == Verdict::Ignore {
             return;
         }
         self.send_verdict(id, from, verdict, Vec::new());
     }
 
-    /// Like [`Verdict::Accept`], and also forwards the message to these peers. Gossipsub's mesh
+    /// Like [`Verdict::Accept`], and also forwards the attestation to these peers. Gossipsub's mesh
     /// alone leaves out some peers of a node that has many.
     pub fn accept_and_forward(&self, id: DeliveryId, from: Peer, to: Vec<Peer>) {
         self.send_verdict(id, from, Verdict::Accept, to);
@@ -327,7 +264,7 @@ impl Network {
         };
         if self.0.commands.try_send(command).is_err() {
             // This has the same effect as `Ignore`: the message is not forwarded, and expires after a few seconds.
-            add(&self.0.shared.counters.gossip_dropped, 1);
+            add(&self.0.shared.counters.messages_dropped, 1);
         }
     }
 
@@ -375,15 +312,8 @@ impl Network {
         if tells_something && !self.0.shared.admission.admits(&peer.id()) {
             return Err(RequestError::Refused);
         }
-        // An older peer would count the request as a fault of this node.
-        if request
-            .added_in()
-            .is_some_and(|version| !self.speaks(peer, version))
-        {
-            return Err(RequestError::Refused);
-        }
         let is_batch = matches!(request, Request::Blocks { .. });
-        let sent = if is_batch && self.speaks(peer, crate::PACING_VERSION) {
+        let sent = if is_batch {
             WireRequest::Sized {
                 request: request.clone(),
                 bytes: self.0.batch_size.bytes(),

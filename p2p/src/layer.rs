@@ -1,4 +1,4 @@
-//! Wraps a connection, so that a [`Layer`] sees its streams and is polled with it.
+//! Wraps a connection, so that a [`Layer`] sees its streams and its closing.
 
 use libp2p::core::muxing::{StreamMuxer, StreamMuxerBox, StreamMuxerEvent, SubstreamBox};
 use std::{
@@ -12,17 +12,6 @@ pub(crate) trait Layer: Sized + Send + Unpin + 'static {
     /// Wraps a stream that the peer has opened.
     fn inbound(&mut self, stream: SubstreamBox) -> SubstreamBox {
         stream
-    }
-
-    /// Wraps a stream that this node has opened.
-    fn outbound(&mut self, stream: SubstreamBox) -> SubstreamBox {
-        stream
-    }
-
-    /// libp2p calls this each time when all protocols of the connection have done what they can.
-    /// An error drops the connection at once.
-    fn poll(&mut self, _: &mut Context<'_>) -> io::Result<()> {
-        Ok(())
     }
 
     /// Whether a connection that is closing is dropped without waiting longer for the peer.
@@ -56,8 +45,7 @@ impl<L: Layer> StreamMuxer for Layered<L> {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<io::Result<SubstreamBox>> {
-        let stream = Pin::new(&mut self.muxer).poll_outbound(context);
-        stream.map_ok(|stream| self.layer.outbound(stream))
+        Pin::new(&mut self.muxer).poll_outbound(context)
     }
 
     fn poll_close(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -71,7 +59,6 @@ impl<L: Layer> StreamMuxer for Layered<L> {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<io::Result<StreamMuxerEvent>> {
-        self.layer.poll(context)?;
         Pin::new(&mut self.muxer).poll(context)
     }
 }

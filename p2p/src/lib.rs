@@ -1,29 +1,26 @@
-//! The peer-to-peer network: gossip on three channels, direct streams for votes, requests with answers, and connections that are restored when
-//! they are lost. Its requests name blocks, transactions and chunks, whose contents it carries as bytes.
+//! The peer-to-peer network: direct streams for votes and transactions, gossip for attestations, requests with answers, and connections
+//! that are restored when they are lost. Its requests name blocks, transactions and chunks, whose contents it carries as bytes.
 //!
 //! **Internal.** This API can change in any release. Apps use `tintype-client`.
 //!
 //! # Specification
 //! - **Identity.** A peer is identified by its Ed25519 node key. Noise authenticates it on every connection, so
 //!   [`Peer::public_key`] can be trusted. Peers with any other kind of key are disconnected.
-//! - **One chain.** The chain's id is part of every topic name, of the request protocol's name, and of the protocol
-//!   version in identify messages. A peer of another chain, or without a common version, is disconnected
-//!   and reported as [`Event::WrongChain`].
-//! - **Versions.** Two peers use the highest of the [`PROTOCOL_VERSIONS`] that both speak. A peer
-//!   never gets a request that its version lacks.
+//! - **One chain.** The chain's id is part of the topic, of the protocols' names, and of the protocol version in
+//!   identify messages. A peer of another chain is disconnected and reported as [`Event::WrongChain`].
+//! - **One version.** A peer of this chain that lacks [`PEER_PROTOCOL`] is told so, disconnected, and
+//!   reported by [`Network::outdated_peer`].
 //! - **Connections.** [`Event::Connected`] is sent once a peer is identified as one of this chain and has subscribed to
 //!   gossip, so messages that are published after the event reach the peer. It comes before any other event from that
 //!   peer. `Connected` and [`Event::Disconnected`] alternate, and are never dropped. But if the node processes events
 //!   slowly, a pair that cancels out may be omitted.
-//! - **Gossip** is forwarded only after the node has accepted it ([`Network::verdict`]), within [`VERDICT_TIMEOUT`]. A
-//!   message's id is the hash of its channel and content. The same content is delivered only once within about
-//!   [`DUPLICATE_CACHE_TIME`]. Payloads carry the signatures of their authors, so gossip adds none.
-//!   Consensus messages and transactions go to the peers that the node names, which are those of earlier releases.
-//!   An attestation goes to all peers of its author, and from there to the mesh and to the peers that
-//!   each node names ([`Network::accept_and_forward`]).
 //! - **Direct streams** carry consensus messages to one peer, in order ([`Network::send`]). They arrive as
-//!   [`Event::Delivered`], under the same limits, and are never forwarded. [`Network::links`] lists who has one.
+//!   [`Event::Delivered`], and are never forwarded. [`Network::links`] lists who has a stream.
 //!   They also carry envelopes in pieces, and probes that the peer acknowledges ([`Network::send_bulk`]).
+//! - **Gossip** carries attestations, under the same limits. One goes to all peers of its author. Each node that
+//!   accepts it within [`VERDICT_TIMEOUT`] forwards it to its mesh, and to the peers that it names
+//!   ([`Network::accept_and_forward`]). The same content is delivered only once within about
+//!   [`DUPLICATE_CACHE_TIME`]. Payloads carry the signatures of their authors, so gossip adds none.
 //! - **Requests** end exactly once, with an answer or a [`RequestError`]. They time out if the peer is silent or sends
 //!   below a minimum rate ([`Limits::request_timeout`]), however long the whole answer takes. An answer of the
 //!   wrong kind, or with more items than requested, is `Malformed`. If a [`Reply`] is dropped, the requester gets
@@ -49,16 +46,16 @@
 //!
 //! # Cost
 //! One task owns libp2p's swarm. It hashes, counts and moves bytes, but never verifies or decodes large values, and
-//! never blocks. Payloads are processed by the receiver of the [`Event`]s. If the receiver is slow, gossip is dropped
+//! never blocks. Payloads are processed by the receiver of the [`Event`]s. If the receiver is slow, messages are dropped
 //! (as if ignored) and requests are refused.
 
 mod address_book;
 mod admission;
-mod backlog;
 mod batch_size;
 mod behaviour;
 mod commands;
 mod config;
+mod delivery;
 mod direct;
 mod dns;
 mod error;
@@ -76,6 +73,7 @@ mod metrics;
 mod origin;
 mod peer;
 mod probe;
+mod refusal;
 mod request_memory;
 mod secure_stream;
 mod shaping;
@@ -87,14 +85,14 @@ mod transport;
 mod versions;
 
 pub use address_book::ADDRESSES_MAX;
-pub use behaviour::{DUPLICATE_CACHE_TIME, VERDICT_TIMEOUT};
 pub use config::{Config, Limits};
+pub use delivery::{Channel, Delivery, DeliveryId, DeliveryPermit, PublishOutcome, Verdict};
 pub use direct::{Bulk, DirectLink, GREETING_BYTES_MAX, Link};
 pub use error::{Error, PublishError, RequestError};
 pub use event::{Event, Reply};
 pub use faults::Fault;
 pub use frames::{REQUEST_BYTES_MAX, RESPONSE_BYTES_MAX};
-pub use gossip::{Channel, Delivery, DeliveryId, DeliveryPermit, PublishOutcome, Verdict};
+pub use gossip::{DUPLICATE_CACHE_TIME, VERDICT_TIMEOUT};
 pub use handle::{Network, Publication};
 pub use host::{HostAddresses, IpVersion};
 pub use libp2p::Multiaddr;
@@ -108,10 +106,7 @@ pub use peer::{Peer, PeerInfo, can_advertise, ip, with_ip, without_identity};
 pub use probe::node_at;
 pub use secure_stream::SecureStream;
 pub use shaping::{LinkCut, LinkShape, ShapingRules};
-pub use versions::{
-    JOINING_VERSION, PACING_VERSION, PROTOCOL_VERSION, PROTOCOL_VERSIONS, RELAYING_VERSION,
-    Software,
-};
+pub use versions::{NAME_VERSION, PEER_PROTOCOL, Software};
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -27,18 +27,14 @@ macro_rules! metrics {
 }
 
 metrics! {
-    /// Messages that were published while no peer was connected.
-    gossip_without_peers,
-    /// Gossip messages received, without duplicates.
-    gossip_in_messages,
+    /// Messages received, without duplicates of gossip.
+    messages_in,
     /// Received messages that were dropped, because the node was too slow or the sender too fast.
-    gossip_dropped,
+    messages_dropped,
     /// Received messages that the node has rejected.
-    gossip_rejected,
+    messages_rejected,
     /// Messages that were not sent because the peer was too slow.
-    gossip_slow_peer,
-    /// Connections that were closed because the peer did not read.
-    connections_unread,
+    messages_missed,
     /// Requests sent to peers.
     requests_out,
     /// Sent requests that failed.

@@ -5,7 +5,6 @@
 
 use crate::{
     admission::{self, Admission},
-    backlog::Backlogs,
     layer::Layer,
     shaping::{LinkCut, Shaper},
     short_queue::{WithShortQueue, limit_unsent},
@@ -36,7 +35,6 @@ const STREAMS_MAX: usize = 256;
 #[derive(Clone, Default)]
 pub(crate) struct FlowControl {
     /// The data that waits for each peer.
-    pub(crate) backlogs: Backlogs,
     /// How fast strangers are read.
     pub(crate) throttle: Throttle,
     pub(crate) admission: Admission,
@@ -75,8 +73,7 @@ pub(crate) fn new(
         })
         .map(move |(peer, muxer), _| {
             let muxer = CloseWithTimeout::default().wrap(muxer);
-            let muxer = flow.throttle.layer(peer).wrap(muxer);
-            (peer, flow.backlogs.layer().wrap(muxer))
+            (peer, flow.throttle.layer(peer).wrap(muxer))
         })
         .boxed())
 }

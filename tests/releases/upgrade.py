@@ -1,9 +1,8 @@
-"""Upgrades the nodes of a release under load, on open and private chains, and checks that nothing is lost."""
+"""Upgrades the nodes of the last release under load, on open and private chains, and checks that nothing is lost."""
 
 import argparse
 import shutil
 import subprocess
-from collections.abc import Callable
 from dataclasses import replace
 from itertools import pairwise
 from pathlib import Path
@@ -14,8 +13,6 @@ from load import Load
 
 from tintype import SecretKey
 
-# The protocol with which each release begins a chain.
-PROTOCOLS = {"1807688": 5, "d95cb58": 9, "c937a96": 10, "672a7a2": 11, "82478d4": 11, "cbafe69": 11, "bffdfee": 11}
 VALIDATORS = ("paris", "rome", "oslo", "bern")
 # `RELAY` is given the validators' addresses, and `OUTPOST` only that of `RELAY`.
 FOLLOWERS = RELAY, OUTPOST = "lyon", "nice"
@@ -28,10 +25,6 @@ SENTRY_LAYOUT = {
 }
 # An old follower relays between new nodes for a while, and the new one then has an old validator.
 UPGRADE_ORDER = ("paris", OUTPOST, "rome", "oslo", RELAY, "bern")
-# These releases lack the setting `p2p.discovery`.
-WITHOUT_DISCOVERY_SETTING = ("1807688", "d95cb58")
-# The runbook for sentries is newer than these releases.
-WITHOUT_SENTRIES = ("672a7a2", "82478d4")
 # Commands in the sandbox's folder ask all nodes that are directly in it.
 STRANGER, VISITOR = "outside/quito", "outside/accra"
 
@@ -43,23 +36,20 @@ def step(text: str) -> None:
 class Network:
     """Nodes as on separate hosts: each has a folder with one key, and its own binary."""
 
-    def __init__(self, new: Program, release: str, old_binary: Path, has_sentries: bool, is_private: bool) -> None:
+    def __init__(self, new: Program, old_binary: Path, has_sentries: bool, is_private: bool) -> None:
         self.new, self.old = new, replace(new, binary=old_binary)
-        self.old_protocol, self.new_protocol = PROTOCOLS[release], new.newest_protocol()
-        assert self.old_protocol <= self.new_protocol, f"{new.binary} has an older protocol than {release}"
         self.first_port = new.reserve_ports()
         self.processes: dict[str, subprocess.Popen[str]] = {}
         self.layout = SENTRY_LAYOUT if has_sentries else OPEN_LAYOUT
         self.names = list(self.layout)
         # These nodes have discovery off.
-        self.hidden = self.names if has_sentries else [OUTPOST] * (release not in WITHOUT_DISCOVERY_SETTING)
+        self.hidden = self.names if has_sentries else [OUTPOST]
         old = self.old
-        step(f"start four validators and {len(self.names) - len(VALIDATORS)} followers of {release}")
+        step(f"start four validators and {len(self.names) - len(VALIDATORS)} followers with the old binary")
         for index, name in enumerate(self.names):
             self.init(old, name, index)
         payee, *clients = (old(f"keys add client{index} --dir clients") for index in range(1 + len(self.names)))
-        # Earlier releases print addresses only in hex.
-        options = [f"--account {one['name']}={one.get('address_text', one['address'])}=100000000" for one in clients]
+        options = [f"--account {one['name']}={one['address_text']}=100000000" for one in clients]
         if is_private:
             options += ["--private", *(f"--member {self.key(name).public_key_bech32}" for name in FOLLOWERS)]
         old(f"genesis {' '.join(VALIDATORS)} {' '.join(options)} --snapshot-interval 50")
@@ -72,7 +62,6 @@ class Network:
             self.processes[name] = old.start_node(name)
         for name in self.names:
             self.wait_until_working(name)
-        assert self.protocol_at(1) == self.old_protocol, f"{old_binary} is not the program of {release}"
         keys = [SecretKey.load(new.folder / "clients/keys" / client["name"]) for client in clients]
         self.load = Load(keys, [old.url(name) for name in self.names], payee["address"], token["token"])
         new.cleanup.callback(self.load.abort)
@@ -88,10 +77,6 @@ class Network:
 
     def height(self) -> int:
         return max(int(self.new.status(name)["height"]) for name in self.processes)
-
-    def protocol_at(self, height: int) -> Any:
-        self.new.reach("paris", height)
-        return self.new.get("paris", f"v1/light/{height}")["header"]["protocol_version"]
 
     def wait_until_working(self, name: str) -> None:
         self.new.reach(name, self.height() + 1)
@@ -115,37 +100,24 @@ class Network:
             self.wait_until_working(name.removesuffix("-sentry"))
         self.load.advance()
 
-    def wait_until_reported(self, node: str, old: set[str], approved: set[str]) -> None:
-        def reports() -> bool:
-            upgrade = self.new(f"query upgrade --dir {node}")
-            validators = upgrade["validators"]
-            assert upgrade["protocol"] == self.old_protocol and all(v["supports"] for v in validators), upgrade
-            assert {v["name"] for v in validators if v["supports"] < self.new_protocol} == old, upgrade
-            assert {v["name"] for v in validators if v["approved"]} == approved, upgrade
-            return True
+    def check_commands(self, relayed: str) -> None:
+        """The node `relayed` lacks links to validators, so their attestations must be relayed to it."""
+        step(f"run `status` and `verify roots`, also through {relayed} alone")
+        new = self.new
+        assert len(new("status --dir . --wait 60")["nodes"]) == len(self.processes)
+        roots = new("verify roots --dir .")
+        assert [node["root"] for node in roots["nodes"]] == [roots["root"]] * len(self.processes), roots
+        new(f"snapshot take --dir {relayed}")
+        roots = new(f"verify roots --dir {relayed}")
+        evidence = {node["name"]: node["verdict"]["evidence"] for node in roots["others"]}
+        assert evidence == dict.fromkeys(VALIDATORS, "attestation"), roots
 
-        eventually(f"{node} knows who runs what and who has approved", reports)
-
-    def approve(self, name: str, status: str, options: str = "") -> Any:
-        step(f"approve with the key of {name} {options}".rstrip())
-        answer = self.new(f"tx upgrade {self.new_protocol} --dir {name} {options}")
-        assert answer["status"] == status and (answer["height"] is None) == (status == "pending"), answer
-        if height := answer["height"]:
-            assert (self.protocol_at(height - 1), self.protocol_at(height)) == (self.old_protocol, self.new_protocol)
-            step(f"protocol {self.new_protocol} applies from block {height}")
-        self.load.advance()
-        return height
-
-    def assert_refused(self, name: str, code: str) -> None:
-        answer = self.new(f"tx upgrade {self.new_protocol} --dir {name}", 3)
-        assert answer["error"]["code"] == code, answer
-
-    def join(self, name: str, switch: int, program: Program | None = None) -> None:
-        new, program = self.new, program or self.new
+    def join(self, name: str, program: Program | None = None) -> None:
+        new, program, height = self.new, program or self.new, self.height()
         step(f"join {name} from a snapshot, with the {self.age_of(program)} binary")
         eventually(
-            "all validators have a snapshot of the new protocol",
-            lambda: all((new.status(node)["snapshot"] or {"height": 0})["height"] >= switch for node in VALIDATORS),
+            "all validators have a new snapshot",
+            lambda: all((new.status(node)["snapshot"] or {"height": 0})["height"] >= height for node in VALIDATORS),
         )
         self.init(program, name, len(self.processes))
         new.write(f"{name}/genesis.json", new.read("genesis.json"))
@@ -153,7 +125,7 @@ class Network:
         self.processes[name] = program.start_node(name)
         new.reach(name, self.height() + 1)
         origin = new.status(name)["origin"]
-        assert origin["from"] != "genesis" and origin["height"] >= switch, origin
+        assert origin["from"] != "genesis" and origin["height"] >= height, origin
 
     def key(self, name: str) -> SecretKey:
         return SecretKey.load(self.new.folder / name / "key")
@@ -170,12 +142,11 @@ class Network:
         for name in names:
             self.change_network(f"member add {self.key(name).public_key_bech32}")
 
-    def close(self, cut_off: list[str], too_old: list[str]) -> int:
-        """Each approval must name these nodes. Returns the height of the last one."""
+    def close(self, cut_off: str) -> int:
+        """Each approval must name this node. Returns the height of the last one."""
         answers = self.change_network("network private")
         for answer in answers:
-            for field, names in (("cut_off", cut_off), ("too_old", too_old)):
-                assert answer[field] == [self.key(name).public_key for name in names], answer
+            assert answer["cut_off"] == [self.key(cut_off).public_key] and not answer["too_old"], answer
         assert self.new(f"query members --dir paris --min-height {answers[-1]['height']}")["private"]
         return int(answers[-1]["height"])
 
@@ -231,88 +202,26 @@ class Network:
 
 
 def one_by_one(network: Network) -> None:
-    """Replace the nodes one by one, take two back, and switch"""
-    for name in UPGRADE_ORDER:
-        network.restart(name, network.new)
-    network.restart("rome", network.old)
-    network.wait_until_reported("paris", old={"rome"}, approved=set())
-    network.assert_refused("paris", "unsupported_protocol")
-    network.restart("rome", network.new)
-    network.approve("paris", "pending")
-    network.restart("paris", network.old)
-    network.wait_until_reported("rome", old={"paris"}, approved={"paris"})
-    # While bern is down, the old binary must vote from a folder that holds an approval.
-    network.restart("bern", network.new)
-    network.restart("paris", network.new)
-    # The old binary has rebuilt its indexes, and set the newer ones aside, as the manual says.
-    for name in ("rome", "paris"):
-        for index in ("index", "history"):
-            shutil.rmtree(network.new.folder / name / f"{index}.damaged-1")
-    network.approve("rome", "pending")
-    network.wait_until_reported("oslo", old=set(), approved={"paris", "rome"})
-    switch = network.approve("oslo", "committed")
-    network.new.reach("bern", switch)
-    network.assert_refused("bern", "nothing_to_change")
-    network.join("lima", switch)
-    step("start oslo with the old binary by mistake")
-    stop(network.processes.pop("oslo"))
-    refused = network.old("node --dir oslo", 1)
-    assert "needs-a-newer-program" in refused["error"]["message"], refused
-    network.processes["oslo"] = network.new.start_node("oslo")
-    network.wait_until_working("oslo")
-
-
-def left_behind(network: Network) -> None:
-    """Force the switch while one validator has the old binary"""
-    for name in UPGRADE_ORDER:
-        if name != "bern":
-            network.restart(name, network.new)
-    network.assert_refused("paris", "unsupported_protocol")
-    network.approve("paris", "pending", "--force")
-    network.approve("rome", "pending", "--force")
-    network.wait_until_reported("oslo", old={"bern"}, approved={"paris", "rome"})
-    switch = network.approve("oslo", "committed", "--force")
-    network.new.reach("paris", switch + 60)
-    assert network.old.status("bern")["height"] < switch, "the old binary accepted a block of the new protocol"
-    if network.old_protocol == PROTOCOLS["d95cb58"]:
-        network.add_members(*FOLLOWERS)
-        network.close(cut_off=[], too_old=["bern"])
-    network.restart("bern", network.new)
-    # While rome is down, every block needs the vote of bern.
-    network.restart("rome", network.new)
-
-
-def switch_last(network: Network) -> None:
-    """Replace the nodes one by one, take one back, join a node before the switch, and close the network"""
-    for name in UPGRADE_ORDER:
-        network.restart(name, network.new)
-    network.restart("rome", network.old)
-    # While bern is down, the old binary must vote from a folder that the new one has written.
-    network.restart("bern", network.new)
-    network.restart("rome", network.new)
-    network.join("lima", network.height())
-    network.approve("paris", "pending")
-    network.approve("rome", "pending")
-    network.wait_until_reported("oslo", old=set(), approved={"paris", "rome"})
-    close_network(network, network.approve("oslo", "committed"))
-
-
-def without_a_switch(network: Network) -> None:
     """Replace the nodes one by one, take two back, join nodes of both binaries, and close the mixed network"""
     # Only old nodes serve this snapshot.
-    network.join("lima", network.height())
+    network.join("lima")
     for name in UPGRADE_ORDER:
         network.restart(name, network.new)
+        if name == "rome":
+            # The new follower depends on an old relay, with two validators of each binary.
+            network.check_commands(OUTPOST)
     # An old follower now depends on a new one.
     network.restart(OUTPOST, network.old)
-    network.assert_refused("paris", "nothing_to_change")
+    refused = network.new(f"tx upgrade {network.new.newest_protocol()} --dir paris", 3)
+    assert refused["error"]["code"] == "nothing_to_change", refused
     # Only new nodes serve this one.
-    network.join(VISITOR, network.height(), network.old)
+    network.join(VISITOR, network.old)
     stop(network.processes.pop(VISITOR))
     network.restart("rome", network.old)
     # While bern is down, the old binary must vote from a folder that the new one has written.
     network.restart("bern", network.new)
-    close_network(network, network.height())
+    network.check_commands(OUTPOST)
+    close_network(network)
 
 
 def behind_sentries(network: Network) -> None:
@@ -323,12 +232,10 @@ def behind_sentries(network: Network) -> None:
     network.restart("rome", network.old)
     # While bern is cut off, the old validator must vote, and the old sentry must relay a new one's votes.
     network.restart("bern-sentry", network.new)
+    network.check_commands("paris-sentry")
     for name in ("oslo-sentry", "rome"):
         network.restart(name, network.new)
-    network.new("snapshot take --dir paris-sentry")
-    roots = network.new("verify roots --dir paris-sentry")
-    evidence = {node["name"]: node["verdict"]["evidence"] for node in roots["others"]}
-    assert evidence == dict.fromkeys(VALIDATORS, "attestation"), roots
+    network.check_commands("paris-sentry")
 
 
 def private_with_backups(network: Network) -> None:
@@ -354,14 +261,14 @@ def private_with_backups(network: Network) -> None:
     network.await_backup("inside")
 
 
-def close_network(network: Network, switch: int) -> None:
+def close_network(network: Network) -> None:
     """`lima` and the followers become members. Another node that has followed the chain does not."""
-    network.join(STRANGER, switch)
+    network.join(STRANGER)
     stranger = network.processes.pop(STRANGER)
     network.add_members("lima", *FOLLOWERS)
     visible = len(network.processes) - len(network.hidden)
     eventually("all nodes that it can find are its peers", lambda: network.new.status(STRANGER)["peers"] == visible)
-    closed = network.close(cut_off=[STRANGER], too_old=[])
+    closed = network.close(cut_off=STRANGER)
     # Its connections end a moment after that block, and blocks can pass until then.
     eventually("its connections end", lambda: network.new.status(STRANGER)["peers"] == 0)
     last_height = network.height()
@@ -379,32 +286,21 @@ def close_network(network: Network, switch: int) -> None:
     network.assert_shut_out(STRANGER, 0)
 
 
-def scenarios(release: str, newest_protocol: int) -> list[Callable[[Network], None]]:
-    if PROTOCOLS[release] == newest_protocol:
-        if release == LAST_RELEASE:
-            return [without_a_switch, behind_sentries, private_with_backups]
-        return [without_a_switch] if release in WITHOUT_SENTRIES else [without_a_switch, behind_sentries]
-    return [one_by_one if release == "1807688" else switch_last, left_behind]
-
-
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--release", choices=PROTOCOLS, help="[default: each]")
-    parser.add_argument("--old", type=Path, help="the program of --release [default: build it from git]")
+    parser.add_argument("--release", default=LAST_RELEASE, help="its commit [default: %(default)s]")
+    parser.add_argument("--old", type=Path, help="the binary of that release [default: build it from git]")
+    drills = {drill.__name__: drill for drill in (one_by_one, behind_sentries, private_with_backups)}
+    parser.add_argument("--drill", choices=drills, help="[default: each]")
     args = parser.parse_args()
-    if args.old and not args.release:
-        parser.error("--old needs --release")
     new = binary()
-    with sandbox(new) as program:
-        newest_protocol = program.newest_protocol()
-    for release in [args.release] if args.release else PROTOCOLS:
-        old = args.old.resolve() if args.old else build(release)
-        for scenario in scenarios(release, newest_protocol):
-            print(scenario.__doc__, flush=True)
-            with sandbox(new) as program:
-                network = Network(program, release, old, scenario is behind_sentries, scenario is private_with_backups)
-                scenario(network)
-                network.verify()
+    old = args.old.resolve() if args.old else build(args.release)
+    for drill in [drills[args.drill]] if args.drill else drills.values():
+        print(drill.__doc__, flush=True)
+        with sandbox(new) as program:
+            network = Network(program, old, drill is behind_sentries, drill is private_with_backups)
+            drill(network)
+            network.verify()
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 //! What this program says about itself: its version, its commit, and the protocols it supports.
 
 use ledger::protocol::{NEWEST, OLDEST, Rules};
-use node::PEER_PROTOCOLS;
+use node::PEER_PROTOCOL;
 use serde_json::{Value, json};
 use std::sync::LazyLock;
 
@@ -10,9 +10,8 @@ const COMMIT: &str = env!("TINTYPE_BUILD_COMMIT");
 
 /// What `--version` prints after the program's name.
 pub static TEXT: LazyLock<String> = LazyLock::new(|| {
-    let (first, last) = PEER_PROTOCOLS.into_inner();
     format!(
-        "{VERSION} (commit {COMMIT}, chain protocols {OLDEST} to {NEWEST}, peer protocols {first} to {last})"
+        "{VERSION} (commit {COMMIT}, chain protocols {OLDEST} to {NEWEST}, peer protocol {PEER_PROTOCOL})"
     )
 });
 
@@ -22,7 +21,7 @@ pub fn document() -> Value {
         "version": VERSION,
         "commit": COMMIT,
         "chain_protocols": Vec::from_iter(OLDEST..=NEWEST),
-        "peer_protocols": Vec::from_iter(PEER_PROTOCOLS),
+        "peer_protocols": [PEER_PROTOCOL],
     })
 }
 

@@ -25,11 +25,11 @@ pub const GREETING_BYTES_MAX: usize = 64 << 10;
 pub struct Needs {
     /// The validators whose messages it wants, each with the number of relays that are behind it.
     pub signers: BTreeMap<Address, u8>,
-    /// Whether it wants each decided block with its certificate, without a subscription.
-    pub blocks: bool,
+    /// Only keeps its place in the encoding. It is sent as false, and ignored.
+    pub unused: bool,
     /// The validators that it is not connected to.
     pub unreached: BTreeSet<Address>,
-    /// Follows the other fields unless it is empty. Earlier releases would reject it.
+    /// Follows the other fields unless it is empty.
     #[serde(skip)]
     pub feeds: FeedGreeting,
 }

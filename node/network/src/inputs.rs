@@ -4,18 +4,21 @@ use crate::{
     NetworkCore,
     feed::{FeedId, FeedPosition},
     io::{NetworkEffect, NetworkInput},
-    legacy,
     link::{ANSWER_BYTES, LinkPriority},
     packet::Packet,
     status::{self, OwnStatus},
     uplink,
 };
-use ledger::{hash::TxId, keys::PublicKey, state::entries::ValidatorSets};
+use ledger::{
+    hash::{Address, TxId},
+    keys::PublicKey,
+    state::entries::ValidatorSets,
+};
 use replica::{
     Input, NetworkCommand,
     message::{LinkNotice, Message},
 };
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 impl NetworkCore {
     pub(crate) fn handle(
@@ -42,10 +45,6 @@ impl NetworkCore {
             }
             NetworkInput::Committed(certificate, sets) => {
                 let (proposal, votes) = self.router.commit(peers, &certificate, &sets, now);
-                effects.extend(legacy::send_decision(
-                    peers,
-                    proposal.iter().chain([&votes]),
-                ));
                 if let Some(position) = self.uplink.own_position() {
                     self.relay
                         .record_envelope(peers, peers.own, position, false, now);
@@ -62,17 +61,16 @@ impl NetworkCore {
             NetworkInput::OwnKey(key) => {
                 peers.own = key.address();
                 self.uplink.set_own(peers);
-                self.follow_peers(now);
+                self.follow_peers([], now);
             }
             NetworkInput::OwnStatus(own) => self.follow_own_status(own, now, effects),
             NetworkInput::Overloaded => peers.record_overload(now),
-            NetworkInput::Peers(mut links) => {
-                links.iter_mut().for_each(legacy::hide_unidentified);
-                peers.replace(links);
+            NetworkInput::Peers(links) => {
+                let changed = peers.replace(links);
                 self.downloads.fetcher.forget_disconnected(peers);
                 let new = self.status.first_requests(peers);
                 effects.extend(new.into_iter().map(NetworkEffect::RequestStatus));
-                self.follow_peers(now);
+                self.follow_peers(changed, now);
             }
             NetworkInput::Disconnected(key) => {
                 if let Some(peer) = peers.get_mut(&key) {
@@ -81,7 +79,7 @@ impl NetworkCore {
                 effects.push(NetworkEffect::Replica(Input::PeerDisconnected(key)));
             }
             NetworkInput::Packet { from, packet } => {
-                let input = self.receive(from, legacy::upgrade_packet(packet), now);
+                let input = self.receive(from, packet, now);
                 effects.extend(input.map(NetworkEffect::Replica));
             }
             NetworkInput::Envelope {
@@ -89,7 +87,6 @@ impl NetworkCore {
                 origin,
                 id,
                 bytes,
-                by_gossip,
             } => {
                 peers.expect_traffic(now);
                 if let Some(peer) = peers.get_mut(&from) {
@@ -99,19 +96,8 @@ impl NetworkCore {
                 self.relay
                     .record_envelope(peers, address, position, from != origin, now);
                 if let Some(bytes) = bytes.filter(|_| self.uplink.relays(peers, &address)) {
-                    let bytes = Arc::from(bytes);
-                    let is_new = self.uplink.relay(
-                        FeedId::Envelopes(address),
-                        position,
-                        Arc::clone(&bytes),
-                        from,
-                    );
-                    if is_new && !by_gossip {
-                        effects.extend(legacy::publish(
-                            legacy::gossipsub_receivers(peers, &address),
-                            &bytes,
-                        ));
-                    }
+                    self.uplink
+                        .relay(FeedId::Envelopes(address), position, bytes.into(), from);
                 }
             }
             NetworkInput::Acknowledged { from, probe } => {
@@ -185,12 +171,11 @@ impl NetworkCore {
         if self.peers.set_validators(&sets.next) {
             self.uplink.forget_former_validators(&self.peers);
             self.relay.forget_former_validators(&self.peers);
-            self.follow_peers(now);
+            self.follow_peers([], now);
         }
     }
 
-    fn follow_peers(&mut self, now: Duration) {
-        let changed = legacy::complete_greetings(&mut self.peers);
+    fn follow_peers(&mut self, changed: impl IntoIterator<Item = Address>, now: Duration) {
         self.router.follow_peers(&mut self.peers, changed, now);
         self.relay.wake();
     }
@@ -208,26 +193,14 @@ impl NetworkCore {
         let is_overloaded = peers.was_overloaded_since(now.saturating_sub(status::STATUS_EVERY));
         self.relay
             .set_condition(own.is_behind, is_overloaded || uplink::is_saturated(peers));
-        let changed = legacy::complete_greetings(peers);
-        if !changed.is_empty() {
-            self.router.follow_peers(peers, changed, now);
-            self.relay.wake();
-        }
-        let polled = legacy::poll_statuses(peers, &own, self.status.tick);
         let due = self.status.tick(peers, &own);
         if self.status.is_stalled() {
             peers.expect_traffic(now);
         }
         let positions = self.relay.tell_positions(peers, now);
-        for route in positions.into_iter().chain(due.heartbeats) {
-            legacy::route(peers, route, effects);
-        }
-        effects.extend(
-            due.requests
-                .into_iter()
-                .chain(polled)
-                .map(NetworkEffect::RequestStatus),
-        );
+        let routes = positions.into_iter().chain(due.heartbeats);
+        effects.extend(routes.map(NetworkEffect::Route));
+        effects.extend(due.requests.into_iter().map(NetworkEffect::RequestStatus));
     }
 
     fn receive(&mut self, from: PublicKey, packet: Packet, now: Duration) -> Option<Input> {
@@ -238,7 +211,7 @@ impl NetworkCore {
         match packet {
             Packet::Message(message) => self.router.receive(peers, &from, message, now),
             Packet::Holds(summary) => self.router.help(peers, &from, &summary, now),
-            Packet::Stuck { .. } => {}
+            Packet::Unused => {}
             Packet::Heartbeat(heartbeat) => {
                 status::record_heartbeat(peers.get_mut(&from)?, &heartbeat)
             }
@@ -315,7 +288,7 @@ impl NetworkCore {
                 transactions,
                 epoch,
             } => {
-                if let Some(follower) = peers.get(&peer).and_then(|peer| peer.needs.clone()) {
+                if let Some(follower) = peers.get(&peer).and_then(|peer| peer.link.needs.clone()) {
                     self.uplink.pass_on(&transactions, epoch, follower);
                 }
             }
@@ -324,13 +297,6 @@ impl NetworkCore {
             NetworkCommand::Announce(pending) => {
                 let ids = Vec::from_iter(pending.iter().map(|(_, one)| one.id()));
                 self.uplink.announce(peers, &ids, now);
-                // These peers cannot ask for transactions.
-                let receivers = legacy::gossipsub_receivers(peers, &peers.own);
-                if !receivers.is_empty() && !uplink::is_saturated(peers) {
-                    for envelope in self.uplink.seal_again(pending) {
-                        effects.extend(legacy::publish(receivers.iter().copied(), &envelope.bytes));
-                    }
-                }
             }
             NetworkCommand::Ask { peer, ids } => {
                 if let Some(peer) = peers.get_mut(&peer) {

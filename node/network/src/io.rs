@@ -88,7 +88,6 @@ pub enum NetworkInput {
         origin: PublicKey,
         id: EnvelopeId,
         bytes: Option<Vec<u8>>,
-        by_gossip: bool,
     },
     Acknowledged {
         from: PublicKey,
@@ -140,10 +139,6 @@ pub enum NetworkInput {
 pub enum NetworkEffect {
     Route(Route),
     Transmit(PublicKey, Transmission),
-    /// Publish an encoded envelope to these peers by gossipsub.
-    PublishEnvelope(Vec<PublicKey>, Arc<[u8]>),
-    /// The same for a consensus message, even if it was published before.
-    PublishMessage(Vec<PublicKey>, Box<Message>),
     /// An answer may be sent. It gets no further block or transaction once it has so many bytes.
     AnswerTurn {
         ticket: u64,

@@ -10,7 +10,6 @@
 //! - `uplink` sends them and the answers to requests, as fast as each `link` carries them.
 //! - `downloads` tracks the data that this node lacks, and `fetcher` chooses whom to ask for it.
 //! - `status` sends heartbeats, and chooses whose height to have proven.
-//! - `legacy` translates for peers of earlier releases.
 //!
 //! **Internal.** This API can change in any release. Apps use `tintype-client`.
 
@@ -20,7 +19,6 @@ mod fetcher;
 mod greeting;
 mod inputs;
 mod io;
-mod legacy;
 mod link;
 mod packet;
 mod peers;
@@ -36,7 +34,6 @@ pub use feed::{
 pub use fetcher::RequestId;
 pub use greeting::{GREETING_BYTES_MAX, Needs};
 pub use io::{Fetched, NetworkEffect, NetworkInput, Wanted};
-pub use legacy::{DirectEnvelopes, PACING_VERSION, RELAYING_VERSION};
 pub use link::Transmission;
 pub use packet::{DecidedBlock, Heartbeat, HeldSummary, Packet, RelayRoom};
 pub use peers::{FetchVerdict, OWN_DELAY_MAX, PeerLink};
@@ -74,7 +71,6 @@ pub struct NetworkCore {
     uplink: Uplink,
     downloads: Downloads,
     status: StatusExchange,
-    pub direct_envelopes: DirectEnvelopes,
     /// When the links and the judgement of the peers need the next tick.
     links_due: Option<Duration>,
     may_have_new_pace: bool,
@@ -90,7 +86,6 @@ impl NetworkCore {
             uplink: Uplink::new(key, chain),
             downloads: Downloads::new(&own),
             status: StatusExchange::default(),
-            direct_envelopes: DirectEnvelopes::default(),
             links_due: None,
             may_have_new_pace: true,
         }
@@ -124,7 +119,7 @@ impl NetworkCore {
             {
                 needs.feeds = peer.feeds.told.clone();
             }
-            legacy::route(&self.peers, route, &mut effects);
+            effects.push(NetworkEffect::Route(route));
         }
         let blocks = self.relay.release_block(now).into_iter();
         effects.extend(blocks.map(NetworkEffect::Replica));
@@ -157,14 +152,14 @@ impl NetworkCore {
         let mut has_more = true;
         while std::mem::take(&mut has_more) {
             let outgoing = self.uplink.poll(&mut self.peers, now);
-            for envelope in outgoing.sealed {
-                self.direct_envelopes.remember(envelope.signature);
-                effects.extend(legacy::publish_own(&self.peers, &envelope));
-            }
             for (key, transmission) in outgoing.direct {
-                if let Some(peer) = self.peers.get_mut(&key)
-                    && let Some(probe) = legacy::transmit(peer, transmission, effects)
-                {
+                let Some(peer) = self.peers.get_mut(&key) else {
+                    continue;
+                };
+                if peer.is_listener() {
+                    effects.push(NetworkEffect::Transmit(key, transmission));
+                } else if let Transmission::Probe(probe) = transmission {
+                    // A peer without a stream cannot acknowledge, but its answers need the window.
                     self.uplink.acknowledge(peer, probe, now);
                     has_more = true;
                 }
@@ -215,12 +210,6 @@ impl NetworkCore {
     /// The peers that may get a validator's attestation only from this node.
     pub fn attestation_receivers(&self, validator: &PublicKey) -> Vec<PublicKey> {
         self.router.peers_without(&self.peers, &validator.address())
-    }
-
-    /// Whether some peer may get an envelope only if gossipsub forwards it from here.
-    pub fn forwards_envelope(&self, from: &PublicKey, validator: &PublicKey) -> bool {
-        let receivers = legacy::gossipsub_receivers(&self.peers, &validator.address());
-        receivers.iter().any(|peer| peer.link.key != *from)
     }
 
     /// Whether this node has asked a peer for a validator's envelopes.

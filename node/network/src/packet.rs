@@ -19,19 +19,12 @@ pub const BITMAPS_MAX: usize = 128;
 const ABSENCE_BYTES_MAX: usize = 15 << 10;
 /// Proposals that a router holds for one height. Each may have 2 MiB.
 pub const PROPOSALS_MAX: usize = 4;
-/// Stands for the round of a proposal in a summary whose sender has named only the block.
-pub const UNKNOWN_ROUND: Round = Round(u32::MAX);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Packet {
     Message(Message),
-    /// The sender is stuck at a height, and asks for all that the receiver has of it. Only for
-    /// peers that do not know [`Self::Holds`].
-    Stuck {
-        height: Height,
-        /// The blocks whose proposals it has.
-        blocks: Vec<BlockHash>,
-    },
+    /// Only keeps the numbers of the later variants.
+    Unused,
     Notice(LinkNotice),
     /// The sender's height makes no progress, and it asks for the messages that it lacks.
     Holds(HeldSummary),
@@ -148,8 +141,8 @@ impl Packet {
             Self::Message(Message::Vote(_)) => "vote",
             Self::Message(Message::Proposal(..)) => "proposal",
             Self::Message(_) => "vote_set",
-            Self::Stuck { .. } | Self::Holds(_) => "summary",
-            Self::Notice(_) | Self::Positions(_) | Self::Room(_) => "notice",
+            Self::Holds(_) => "summary",
+            Self::Notice(_) | Self::Positions(_) | Self::Room(_) | Self::Unused => "notice",
             Self::Decided(_) => "block",
             Self::Heartbeat(_) => "heartbeat",
         }
@@ -163,7 +156,6 @@ impl Packet {
         let packet = codec::decode(bytes, MESSAGE_BYTES_MAX)?;
         match &packet {
             Self::Message(message) => message.check_bounds()?,
-            Self::Stuck { blocks, .. } if blocks.len() > PROPOSALS_MAX => return Err(too_long()),
             Self::Notice(notice) if notice.ids().len() > NOTICE_IDS_MAX => return Err(too_long()),
             Self::Holds(summary) if !summary.is_bounded() => return Err(too_long()),
             Self::Heartbeat(Heartbeat {

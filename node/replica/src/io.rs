@@ -84,7 +84,7 @@ pub enum Timer {
     Signer,
     /// The time in this block's header has come.
     BlockTimeReached(BlockHash),
-    /// Announces transactions that clients gave this node and that are in no block yet, since the gossip may have been lost.
+    /// Announces transactions that clients gave this node and that are in no block yet, since their envelope may have been lost.
     Announce,
     /// Counts how long a starting validator has waited for its peers.
     Startup,
@@ -95,7 +95,7 @@ pub enum Timer {
 /// What the links allow, as the network core has measured it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pace {
-    /// How many bytes of transactions the replica may have released for gossip since its start.
+    /// How many bytes of transactions the replica may have released to the network since its start.
     pub credit: u64,
     /// The most ids that reach a quorum in time.
     pub proposal_transactions_max: usize,
@@ -114,7 +114,7 @@ impl Pace {
         streams_opened: 0,
     };
 
-    pub const fn is_gossip_delayed(&self) -> bool {
+    pub const fn are_envelopes_delayed(&self) -> bool {
         !self.delayed_senders.is_empty()
     }
 }
@@ -141,7 +141,7 @@ pub enum Input {
         message: Message,
     },
     /// Transactions in the envelope of a validator.
-    GossipedTransactions {
+    ValidatorTransactions {
         transactions: Vec<VerifiedTransaction>,
         /// The last snapshot height that the node had committed when it accepted them.
         epoch: Height,
@@ -198,7 +198,7 @@ pub struct MissingData {
     pub holders: Vec<PublicKey>,
     pub has_quorum_support: bool,
     /// Whether transactions for this node wait at a validator.
-    pub is_gossip_delayed: bool,
+    pub are_envelopes_delayed: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

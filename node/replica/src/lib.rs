@@ -191,7 +191,7 @@ impl Replica {
             candidates: Candidates::default(),
             mempool: Mempool::new(config.mempool, state.last_snapshot_height())
                 .reported_by(address)
-                .holding_for_gossip(),
+                .holding_until_released(),
             unsigned_report: None,
             pacing: Pacing::default(),
             block_sync: BlockSync::default(),
@@ -322,16 +322,16 @@ impl Replica {
             } => self.ask_for_announced(peer, ids, is_repeated),
             Input::Wanted { peer, ids } => self.resend(peer, &ids),
             Input::Message { from, message } => self.receive(from, message, step)?,
-            Input::GossipedTransactions {
+            Input::ValidatorTransactions {
                 transactions,
                 epoch,
             } => {
-                let source = Source::Gossip {
+                let source = Source::Peer {
                     epoch,
                     from_validator: true,
                 };
                 self.receive_bodies(&transactions, step)?;
-                self.add_gossiped_transactions(transactions, source);
+                self.add_peer_transactions(transactions, source);
             }
             Input::FollowerTransactions {
                 transactions,

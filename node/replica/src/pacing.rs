@@ -1,5 +1,5 @@
-//! Releases the transactions of this node's clients for gossip, as far as the credit of the
-//! network core allows, and repairs gossip that was lost.
+//! Releases the transactions of this node's clients to the peers, as far as the credit of the
+//! network core allows, and repairs the loss of envelopes.
 //!
 //! A transaction is not proposed before the credit covers it, because a quorum would have to fetch it.
 
@@ -74,7 +74,7 @@ impl Replica {
             .release(self.pacing.room(), &self.state, now.unix);
         for same_epoch in released.chunk_by(|a, b| a.0 == b.0) {
             let transactions = same_epoch.iter().map(|(_, one)| one.clone());
-            self.gossip(transactions.collect(), same_epoch[0].0);
+            self.send_to_peers(transactions.collect(), same_epoch[0].0);
         }
     }
 
@@ -96,12 +96,12 @@ impl Replica {
         while self.pacing.room() > 0
             && let Some(page) = self.pacing.pages.pop_front()
         {
-            self.gossip(vec![page], self.mempool.epoch());
+            self.send_to_peers(vec![page], self.mempool.epoch());
         }
     }
 
     /// Only the last of the transactions may end beyond the credit.
-    fn gossip(&mut self, transactions: Vec<VerifiedTransaction>, epoch: Height) {
+    fn send_to_peers(&mut self, transactions: Vec<VerifiedTransaction>, epoch: Height) {
         for transaction in &transactions {
             self.pacing.released += transaction.encoded_bytes();
             if self.pacing.released > self.pacing.pace.credit {

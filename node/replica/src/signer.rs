@@ -1,4 +1,4 @@
-//! Finds out who signed a consensus message. The replica uses it for the messages that it processes, and the gossip threads for those
+//! Finds out who signed a consensus message. The replica uses it for the messages that it processes, and the runtime's threads for those
 //! that they forward. They share a [cache of signatures](super::signature_cache).
 
 use super::{

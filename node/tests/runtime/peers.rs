@@ -31,6 +31,20 @@ struct Scene {
     keys: [SecretKey; 2],
 }
 
+impl Scene {
+    fn validators(&self) -> [Address; 2] {
+        self.keys.each_ref().map(SecretKey::address)
+    }
+
+    async fn peer(&self, seed: u8) -> TestPeer {
+        TestPeer::with_stream(seed, self.chain, &self.address, self.validators()).await
+    }
+
+    async fn subscriber(&self, seed: u8) -> TestPeer {
+        TestPeer::subscribe(seed, self.chain, &self.address, self.validators()).await
+    }
+}
+
 /// A node that has no state yet: it waits for offers of snapshots for two seconds.
 fn starting() -> Scene {
     let (folder, dirs, _) = folders(2);
@@ -80,8 +94,8 @@ fn only_valid_votes_are_forwarded() {
     let scene = scene();
     let (chain, [own, away]) = (&scene.chain, &scene.keys);
     Runtime::new().unwrap().block_on(async {
-        let mut other = TestPeer::subscribe(2, *chain, &scene.address).await;
-        let mut malicious = TestPeer::connect(1, *chain, &scene.address).await;
+        let mut other = scene.subscriber(2).await;
+        let mut malicious = scene.peer(1).await;
         let unknown = SecretKey::from_seed([9; 32]);
         let good = [vote(chain, away, 1, 2), vote(chain, away, 2, 0)];
         malicious.send_vote(vote(chain, away, 3, 0));
@@ -123,14 +137,12 @@ fn a_transaction_without_an_account_is_not_forwarded() {
     let scene = scene();
     let (chain, [_, away]) = (&scene.chain, &scene.keys);
     Runtime::new().unwrap().block_on(async {
-        let mut other = TestPeer::subscribe(2, *chain, &scene.address).await;
-        let test_peer = TestPeer::connect(1, *chain, &scene.address).await;
+        let mut other = scene.subscriber(2).await;
+        let test_peer = scene.subscriber(1).await;
         let nobody = SecretKey::from_seed([9; 32]);
         // A validator has an account.
         for (sender, number) in [(&nobody, 0), (&nobody, 1), (away, 2)] {
-            let bytes = codec::encode(&envelope(chain, sender, number));
-            let sent = test_peer.network.publish(Channel::Transactions, bytes);
-            sent.unwrap();
+            test_peer.send_envelope(&envelope(chain, sender, number));
         }
         let received = other.next_message(Channel::Transactions).await;
         let received = Envelope::decode(&received).unwrap();
@@ -148,7 +160,7 @@ fn one_attestation_for_each_validator_and_height_is_forwarded() {
     let scene = scene();
     let (chain, [_, away]) = (&scene.chain, &scene.keys);
     Runtime::new().unwrap().block_on(async {
-        let mut other = TestPeer::subscribe(2, *chain, &scene.address).await;
+        let mut other = scene.subscriber(2).await;
         let mut test_peer = TestPeer::connect(1, *chain, &scene.address).await;
         let attest = |key: &SecretKey, height, root| {
             let (height, root) = (Height(height), StateRoot([root; 32]));
@@ -156,7 +168,7 @@ fn one_attestation_for_each_validator_and_height_is_forwarded() {
         };
         let say = |test_peer: &TestPeer, attestation: &Attestation| {
             let bytes = codec::encode(attestation);
-            let sent = test_peer.network.publish(Channel::Attestations, bytes);
+            let sent = test_peer.network.publish(bytes);
             sent.unwrap();
         };
         // These are more forged attestations than a peer may send if they were verified.
@@ -195,8 +207,8 @@ fn messages_that_arrive_before_the_state_wait_for_it() {
     let scene = starting();
     let (chain, [own, away]) = (&scene.chain, &scene.keys);
     Runtime::new().unwrap().block_on(async {
-        let early = TestPeer::connect(1, *chain, &scene.address).await;
-        let mut other = TestPeer::connect(2, *chain, &scene.address).await;
+        let early = scene.peer(1).await;
+        let mut other = scene.peer(2).await;
         let sent = vote(chain, away, 1, 2);
         early.send_vote(sent);
         assert_eq!(other.next_vote(own).await, sent);
@@ -287,7 +299,7 @@ fn all_bodies_of_a_block_are_requested() {
         signature,
     };
     Runtime::new().unwrap().block_on(async {
-        let mut peer = TestPeer::connect(1, chain, &scene.address).await;
+        let mut peer = scene.peer(1).await;
         peer.send(&Message::Proposal(signed, Box::new(compact)));
         let mut asked = Vec::new();
         // A busy node can miss the answer, and then begins again.

@@ -1,7 +1,7 @@
 //! Tells a refused peer that the network is private: by opening a stream whose name says so.
 //!
-//! Three names are proposed in turn, and the peer takes the first that it knows: one for this chain,
-//! one for all others, and the one that programs before peer protocol 8 know.
+//! Two names are proposed in turn, and the peer takes the first that it knows: one for this chain,
+//! and one for all others.
 
 use super::NotAdmitted;
 use ledger::hash::{ChainId, Domain, hash};
@@ -57,7 +57,7 @@ pub(crate) async fn refuse(mut muxer: StreamMuxerBox, name: String) -> io::Error
         ]
         .concat()
     };
-    let proposal = ["/multistream/1.0.0", &name, OTHER_CHAIN, PROTOCOL]
+    let proposal = ["/multistream/1.0.0", &name, OTHER_CHAIN]
         .map(line)
         .concat();
     let tell = async {
@@ -98,16 +98,14 @@ type Named = ReadyUpgrade<StreamProtocol>;
 impl ConnectionHandler for NoticeHandler {
     type FromBehaviour = Infallible;
     type ToBehaviour = Notice;
-    type InboundProtocol = SelectUpgrade<SelectUpgrade<Named, Named>, Named>;
+    type InboundProtocol = SelectUpgrade<Named, Named>;
     type OutboundProtocol = DeniedUpgrade;
     type InboundOpenInfo = ();
     type OutboundOpenInfo = ();
 
     fn listen_protocol(&self) -> SubstreamProtocol<Self::InboundProtocol> {
-        let [older, other] = [PROTOCOL, OTHER_CHAIN]
-            .map(StreamProtocol::new)
-            .map(Named::new);
-        let own = SelectUpgrade::new(Named::new(self.name.clone()), older);
+        let own = Named::new(self.name.clone());
+        let other = Named::new(StreamProtocol::new(OTHER_CHAIN));
         SubstreamProtocol::new(SelectUpgrade::new(own, other), ())
     }
 
@@ -131,7 +129,7 @@ impl ConnectionHandler for NoticeHandler {
     ) {
         if let ConnectionEvent::FullyNegotiatedInbound(stream) = event {
             self.notice = Some(match stream.protocol {
-                Either::Left(stream) => (Notice::NotAdmitted, stream.into_inner()),
+                Either::Left(stream) => (Notice::NotAdmitted, stream),
                 Either::Right(stream) => (Notice::OtherChain, stream),
             });
         }

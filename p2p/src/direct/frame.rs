@@ -1,6 +1,6 @@
 //! The frames on a direct stream: a byte for the kind, four for the length, and the content.
 
-use crate::gossip::Channel;
+use crate::delivery::Channel;
 
 pub const GREETING_BYTES_MAX: usize = 64 << 10;
 

@@ -2,7 +2,7 @@
 //!
 //! Each side of a connection opens one stream, and keeps it. Besides messages it carries
 //! *greetings*, of which only the last one counts and is never dropped. A peer without these streams
-//! is reached by gossip alone. `docs/internals/formats.md` has the frames.
+//! only sends and answers requests. `docs/internals/formats.md` has the frames.
 //!
 //! A stream also carries [`Bulk`] data. This module joins the pieces of an envelope, and answers
 //! probes. The node decides how much to send.
@@ -37,16 +37,12 @@ use std::{
     task::{Context, Poll},
 };
 
-/// A connected peer, and the ways in which messages reach it.
+/// A connected peer, and its direct stream.
 #[derive(Clone, Debug)]
 pub struct Link {
     pub peer: Peer,
     pub is_configured: bool,
-    /// The version of the peer protocol. `None` until the peer has said which ones it speaks.
-    pub protocol: Option<u32>,
-    /// Whether it gets consensus messages in any way.
-    pub receives_gossip: bool,
-    /// `None` if only gossip reaches the peer.
+    /// `None` if the peer gets no messages, or has not identified itself yet.
     pub direct: Option<DirectLink>,
 }
 

@@ -4,7 +4,7 @@ use super::frame::{
     ACKNOWLEDGEMENT, GREETING, Instance, MESSAGE, PIECE, PROBE, PieceHeader, SHARED_KEY,
     write_frame,
 };
-use crate::{gossip::Channel, lock};
+use crate::{delivery::Channel, lock};
 use libp2p::futures::task::AtomicWaker;
 use std::{
     collections::VecDeque,
@@ -20,7 +20,7 @@ pub(super) const WAITING_ITEMS_MAX: usize = 4096;
 /// Frames are collected for one write until it has this size.
 pub(super) const WRITE_BYTES: usize = 16 << 10;
 
-/// What a node sends at the pace of the link, to a peer of [`crate::PACING_VERSION`].
+/// What a node sends at the pace of the link.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Bulk {
     /// A part of an encoded envelope. The peer gets the whole one as [`crate::Event::Delivered`].

@@ -4,7 +4,7 @@ use super::{
     frame::{DirectFrame, MalformedFrame, PartialEnvelope, PieceHeader},
     outbox::{Bulk, Outbox, WAITING_ITEMS_MAX},
 };
-use crate::gossip::Channel;
+use crate::delivery::Channel;
 use std::{ops::Range, sync::Arc, task::Waker};
 
 /// All frames that wait, as the peer reads them.

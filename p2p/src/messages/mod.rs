@@ -24,7 +24,7 @@ pub const CERTIFICATES_SENT_MAX: usize = ledger::validators::VALIDATORS_MAX;
 /// The maximum number of records in one answer: those of the members, and of two validator sets with stand-ins.
 pub const RECORDS_SENT_MAX: usize =
     ledger::members::MEMBERS_MAX + 4 * ledger::validators::VALIDATORS_MAX;
-/// Older binaries give up on an answer after 10 s. A part of this size arrives in time at 128 KiB/s.
+/// The size of each part of a file but the last.
 pub const FILE_PART_BYTES: usize = 512 << 10;
 /// The maximum number of snapshots in a status. A node keeps only a few.
 pub const SNAPSHOTS_OFFERED_MAX: usize = 64;
@@ -148,7 +148,7 @@ pub enum Response {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {
     pub chain: ChainId,
-    /// The node's [`crate::PROTOCOL_VERSION`].
+    /// Always [`crate::NAME_VERSION`].
     pub version: u32,
     /// The height of the last committed block.
     pub height: Height,
@@ -175,17 +175,6 @@ pub struct SnapshotOffer {
 }
 
 impl Request {
-    /// The version of the peer protocol that added this request. `None` if all versions have it.
-    pub(crate) const fn added_in(&self) -> Option<u32> {
-        match self {
-            Self::Approvals(_) => Some(5),
-            Self::Absence => Some(6),
-            Self::Clock | Self::Certificates(_) => Some(7),
-            Self::Records | Self::File { .. } => Some(crate::JOINING_VERSION),
-            _ => None,
-        }
-    }
-
     /// The maximum size of the answer in bytes, so that a peer cannot make the requester receive more.
     pub(crate) fn answer_bytes_max(&self) -> u32 {
         match self {

@@ -11,7 +11,7 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|b| format!("{b:02x}")).collect()
 }
 
-/// The wire format must not change without a new [`crate::PROTOCOL_VERSION`].
+/// The wire format must not change without a new [`crate::PEER_PROTOCOL`].
 #[test]
 fn the_wire_format_stays() {
     let blocks = WireRequest::Node(Request::Blocks {

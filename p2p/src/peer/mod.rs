@@ -94,8 +94,6 @@ pub struct PeerInfo {
     pub outbound: bool,
     /// The round-trip time of the last ping.
     pub rtt: Option<Duration>,
-    /// The negotiated version of the peer protocol; the oldest until the peer is identified.
-    pub protocol: u32,
     /// `None` until the peer is identified.
     pub software: Option<Software>,
 }

@@ -30,7 +30,7 @@ use tokio::time::Instant;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LinkCut {
-    /// The connection stays open, but the peer's gossip, votes, requests and answers are lost.
+    /// The connection stays open, but the peer's messages, requests and answers are lost.
     Incoming,
     /// No byte passes. Connections end after a timeout, and new ones are refused.
     Both,

@@ -2,7 +2,7 @@
 //!
 //! Gossipsub sends the local subscriptions only on the first connection to a peer, and not again while any connection
 //! to that peer is open. Suppose a peer restarts after a power loss, while its old connection still looks open here.
-//! Then the peer never learns the subscriptions of this node, and its votes do not arrive. Two rules prevent this:
+//! Then the peer never learns the subscriptions of this node, and its attestations do not arrive. Two rules prevent this:
 //!
 //! - If a peer dials this node while it is connected, it has lost the existing connection. All its connections are
 //!   closed, including the new one. The peer dials again within a second, and everything starts from the beginning.

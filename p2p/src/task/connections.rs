@@ -2,14 +2,13 @@
 
 use super::Task;
 use crate::{
-    behaviour::{Gossipsub, protocol_version},
     direct::Link,
     event::Event,
     faults::{Fault, Outcome},
-    gossip::Channel,
+    lock,
     metrics::{add, set},
     peer::{Peer, PeerInfo, can_know, is_dialable, split_identity},
-    versions::{PROTOCOL_VERSION, Software, negotiate},
+    versions::{NAME_VERSION, PEER_PROTOCOL, Software, chain_name, offers},
 };
 use libp2p::{
     Multiaddr, PeerId,
@@ -31,9 +30,11 @@ const STREAM_TIMEOUT: Duration = Duration::from_secs(20);
 /// With more peers, their links are published once per tick, because each greeting changes them.
 /// Further configured peers are also not asked for addresses when they connect.
 const FEW_PEERS: usize = 16;
-/// A peer of another chain stays connected for this time, so that it can also detect the mismatch, and the operators of
-/// both sides are informed.
-const WRONG_CHAIN_DELAY: Duration = Duration::from_millis(500);
+/// A peer of another chain or version stays connected for this time, so that it can also detect the mismatch, and the
+/// operators of both sides are informed.
+const REFUSAL_DELAY: Duration = Duration::from_millis(500);
+/// How long a peer that lacks this version is reported. It dials again long before.
+const OUTDATED_REPORTED_FOR: Duration = Duration::from_secs(30);
 /// A connection is closed as dead after this many consecutive lost pings.
 const PINGS_LOST_MAX: u32 = 3;
 /// The maximum length of the protocol version that is reported for a peer of another chain.
@@ -50,16 +51,13 @@ struct ConnectedPeer {
     peer: Peer,
     connections: Vec<Connection>,
     since: Instant,
-
-    /// The negotiated version of the peer protocol.
-    protocol: u32,
     /// Set when the peer has identified itself.
     software: Option<Software>,
-    subscribed: BTreeSet<Channel>,
+    subscribed: bool,
     announced: bool,
     /// Whether both sides have direct streams.
     expects_stream: bool,
-    /// Set if the peer is of another chain: when it will be disconnected.
+    /// Set if the peer is refused: when it will be disconnected.
     disconnect_at: Option<Instant>,
     rtt: Option<Duration>,
     /// The addresses that the peer claims to listen on.
@@ -73,10 +71,6 @@ pub(super) struct Connections(HashMap<PeerId, ConnectedPeer>);
 impl Connections {
     pub(super) fn contains(&self, peer: &PeerId) -> bool {
         self.0.contains_key(peer)
-    }
-
-    pub(super) fn protocol(&self, peer: &PeerId) -> Option<u32> {
-        Some(self.0.get(peer)?.protocol)
     }
 
     pub(super) fn dialled(&self) -> usize {
@@ -117,7 +111,6 @@ impl Connections {
 
                     outbound: connection.outbound,
                     rtt: connected.rtt,
-                    protocol: connected.protocol,
                     software: connected.software.clone(),
                 })
             })
@@ -154,10 +147,8 @@ impl Task {
                 peer,
                 connections: Vec::new(),
                 since: Instant::now(),
-
-                protocol: PROTOCOL_VERSION,
                 software: None,
-                subscribed: BTreeSet::new(),
+                subscribed: false,
                 announced: false,
                 expects_stream: false,
                 disconnect_at: None,
@@ -230,19 +221,12 @@ impl Task {
         let streams = self.swarm.behaviour().direct.inner.as_ref();
         let announced = self.connections.0.iter().filter(|(_, c)| c.announced);
         let configured: BTreeSet<PeerId> = self.dialing.configured.peers().collect();
-        let links = announced.map(|(id, connected)| {
-            let direct = streams.and_then(|streams| streams.link(id));
-            // Falling back to gossip while streams open would flood a network that is forming.
-            let needs_gossip = connected.software.is_some() && !connected.expects_stream;
-            let receives_gossip = direct.is_some()
-                || needs_gossip && connected.subscribed.contains(&Channel::Consensus);
-            Link {
-                receives_gossip,
-                peer: connected.peer,
-                is_configured: configured.contains(id),
-                protocol: connected.software.is_some().then_some(connected.protocol),
-                direct,
-            }
+        let links = announced.map(|(id, connected)| Link {
+            peer: connected.peer,
+            is_configured: configured.contains(id),
+            direct: streams
+                .filter(|_| connected.software.is_some())
+                .and_then(|streams| streams.link(id)),
         });
         self.shared.links.send_replace(links.collect());
     }
@@ -251,18 +235,20 @@ impl Task {
         let identify::Event::Received { peer_id, info, .. } = event else {
             return;
         };
-        let Some(protocol) = negotiate(&self.chain, &info.protocols) else {
-            self.on_wrong_chain(peer_id, &info.protocol_version);
-            return;
-        };
+        let software = Software::from_agent(&info.agent_version);
+        if !offers(&info.protocols, NAME_VERSION, &self.chain) {
+            return self.on_wrong_chain(peer_id, &info.protocol_version);
+        }
+        if !offers(&info.protocols, PEER_PROTOCOL, &self.chain) {
+            return self.on_outdated(peer_id, software);
+        }
         let Some(connected) = self.connections.0.get_mut(&peer_id) else {
             return;
         };
         let streams = self.swarm.behaviour().direct.inner.as_ref();
         connected.expects_stream =
             streams.is_some_and(|own| info.protocols.contains(&own.protocol));
-        connected.protocol = protocol;
-        connected.software = Some(Software::from_agent(&info.agent_version));
+        connected.software = Some(software);
         let from = connected.connections.first().map(|c| c.address.clone());
         connected.listen_addresses = info
             .listen_addrs
@@ -274,44 +260,68 @@ impl Task {
             .collect();
         self.update_peers();
         self.update_links();
+        // An upgraded peer is no longer outdated.
+        lock(&self.shared.outdated).take_if(|(peer, ..)| peer.id() == peer_id);
         self.announce_if_ready(peer_id);
     }
 
-    fn on_wrong_chain(&mut self, id: PeerId, theirs: &str) {
-        let Some(connected) = self.connections.0.get_mut(&id) else {
+    /// Disconnects a peer soon. Returns it unless that is planned already.
+    fn refuse_peer(&mut self, id: PeerId) -> Option<Peer> {
+        let connected = self.connections.0.get_mut(&id)?;
+        if connected.disconnect_at.is_some() {
+            return None;
+        }
+        connected.disconnect_at = Some(Instant::now() + REFUSAL_DELAY);
+        self.dialing.forget(&id);
+        Some(connected.peer)
+    }
+
+    fn on_outdated(&mut self, id: PeerId, software: Software) {
+        let Some(peer) = self.refuse_peer(id) else {
             return;
         };
-        if connected.disconnect_at.is_some() {
-            return;
+        self.swarm.behaviour_mut().refusals.send_request(&id, ());
+        // Anybody can claim an old release, which must not make this node look unhealthy.
+        let has_peers = self.connections.0.values().any(|c| c.software.is_some());
+        let (now, mut reported) = (Instant::now(), lock(&self.shared.outdated));
+        let is_notable = self.dialing.is_preferred(&id) || !has_peers;
+        let version = &software.version;
+        let why = "refusing a peer whose release is too old: it must be upgraded";
+        if is_notable && reported.as_ref().is_none_or(|(.., until)| *until <= now) {
+            tracing::warn!(%peer, %version, needs = PEER_PROTOCOL, "{why}");
+        } else {
+            tracing::info!(%peer, %version, needs = PEER_PROTOCOL, "{why}");
         }
-        connected.disconnect_at = Some(Instant::now() + WRONG_CHAIN_DELAY);
-        let peer = connected.peer;
+        if is_notable {
+            *reported = Some((peer, software, now + OUTDATED_REPORTED_FOR));
+        }
+    }
+
+    fn on_wrong_chain(&mut self, id: PeerId, theirs: &str) {
+        let Some(peer) = self.refuse_peer(id) else {
+            return;
+        };
         let theirs: String = theirs.chars().take(THEIRS_CHARS_MAX).collect();
-        let ours = protocol_version(&self.chain);
+        let ours = chain_name(&self.chain);
         if self.dialing.is_configured(&id) {
             tracing::warn!(%peer, %theirs, %ours, "a configured peer belongs to another chain");
         } else {
             tracing::info!(%peer, %theirs, %ours, "a peer belongs to another chain");
         }
-        self.dialing.forget(&id);
         // This event may be dropped. The peer will dial again and be reported again.
         let _ = self.events.try_send(Event::WrongChain { peer, theirs });
     }
 
-    pub(super) fn on_subscribed(&mut self, id: PeerId, channel: Channel) {
+    pub(super) fn on_subscribed(&mut self, id: PeerId) {
         if let Some(connected) = self.connections.0.get_mut(&id) {
-            if connected.subscribed.insert(channel) {
-                self.update_links();
-            }
+            connected.subscribed = true;
             self.announce_if_ready(id);
         }
     }
 
     fn announce_if_ready(&mut self, id: PeerId) {
-        let subscribed_to_all = |c: &ConnectedPeer| c.subscribed.len() == Channel::ALL.len();
-        let ready = |connected: &ConnectedPeer| {
-            connected.software.is_some() && subscribed_to_all(connected)
-        };
+        let ready =
+            |connected: &ConnectedPeer| connected.software.is_some() && connected.subscribed;
         if self.connections.0.get(&id).is_some_and(ready) {
             self.announce(id);
         }
@@ -370,7 +380,7 @@ impl Task {
         }
     }
 
-    /// Disconnects peers that have not identified themselves in time, and those of another chain. Announces identified
+    /// Disconnects peers that have not identified themselves in time, and refused ones. Announces identified
     /// peers that do not subscribe to gossip.
     pub(super) fn check_new_peers(&mut self, now: Instant) {
         let (mut unwanted, mut without_gossip) = (Vec::new(), Vec::new());
@@ -393,7 +403,7 @@ impl Task {
             }
         }
         for id in unwanted {
-            tracing::debug!(peer = %id, "disconnecting a peer that belongs to another chain or has not identified itself");
+            tracing::debug!(peer = %id, "disconnecting a peer that is refused or has not identified itself");
             self.disconnect(id);
         }
         for id in without_gossip {
@@ -434,14 +444,5 @@ impl Task {
     pub(super) fn disconnect(&mut self, id: PeerId) {
         // An error means that the peer is already disconnected.
         let _ = self.swarm.disconnect_peer_id(id);
-    }
-
-    /// The gossip network of a channel.
-    pub(super) fn gossipsub(&mut self, channel: Channel) -> &mut Gossipsub {
-        let behaviour = self.swarm.behaviour_mut();
-        match channel {
-            Channel::Consensus => &mut behaviour.consensus.inner,
-            Channel::Transactions | Channel::Attestations => &mut behaviour.gossip.inner,
-        }
     }
 }

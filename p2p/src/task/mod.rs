@@ -2,10 +2,10 @@
 
 mod advertising;
 mod attempts;
-mod audience;
 mod configured;
 mod connection_events;
 mod connections;
+mod deliveries;
 mod dialing;
 mod gossip;
 mod listening;
@@ -14,22 +14,23 @@ mod shared_keys;
 
 use crate::{
     behaviour::{self, Behaviour, BehaviourEvent},
-    commands::{Command, CommandQueues, SharedState},
+    commands::{Command, SharedState},
     config::{Config, Limits},
+    delivery::{DeliveryLimiter, Verdict},
     error::Error,
     event::Event,
     faults::Faults,
-    gossip::{Channel, DeliveryLimiter, Verdict},
-    metrics::{add, add_bytes, set},
+    metrics::{add, set},
     shaping::{LinkCut, ShapingRules},
     transport::FlowControl,
 };
 use advertising::Advertised;
 use connection_events::ConnectionEvents;
 use connections::Connections;
+use deliveries::Rates;
 use dialing::Dialing;
-use gossip::{Rates, SlowPeers};
-use libp2p::{PeerId, Swarm, futures::StreamExt, gossipsub::TopicHash, swarm::SwarmEvent};
+use gossip::SlowPeers;
+use libp2p::{PeerId, Swarm, futures::StreamExt, swarm::SwarmEvent};
 use requests::Requests;
 use std::{
     collections::HashMap,
@@ -38,7 +39,7 @@ use std::{
 };
 use tokio::sync::mpsc;
 
-/// The capacity of the event queue to the node. It is larger than the limits on waiting gossip and requests together,
+/// The capacity of the event queue to the node. It is larger than the limits on waiting messages and requests together,
 /// so that there is always room for connection events.
 const EVENTS_MAX: usize = 8192;
 /// The interval of periodic work: dials, expired blocks, peers that do not identify themselves.
@@ -51,7 +52,6 @@ struct Task {
     chain: ledger::hash::ChainId,
     /// The highest chain protocol that this node can execute.
     chain_protocol: u32,
-    topics: HashMap<TopicHash, Channel>,
     shared: Arc<SharedState>,
     events: mpsc::Sender<Event>,
     connection_events: ConnectionEvents,
@@ -62,7 +62,7 @@ struct Task {
     must_rank_listeners: bool,
     has_new_links: bool,
     faults: Faults,
-    gossip_limiter: DeliveryLimiter,
+    delivery_limiter: DeliveryLimiter,
     rates: Rates,
     slow_peers: SlowPeers,
     shared_keys: shared_keys::SharedKeys,
@@ -74,7 +74,6 @@ struct Task {
 enum Step {
     Swarm(Box<SwarmEvent<BehaviourEvent>>),
     Command(Option<Command>),
-    Bulk(Option<Command>),
     NodeAnswer(requests::NodeAnswer),
     Resolved(attempts::Resolved),
     Tick,
@@ -86,7 +85,7 @@ enum Step {
 pub(crate) async fn start(
     config: Config,
     shared: Arc<SharedState>,
-    queues: CommandQueues,
+    commands: mpsc::Receiver<Command>,
 ) -> Result<mpsc::Receiver<Event>, Error> {
     let flow = FlowControl {
         admission: shared.admission.clone(),
@@ -96,14 +95,12 @@ pub(crate) async fn start(
     let mut swarm = behaviour::swarm(&config, &flow)?;
     let pending = listening::open(&mut swarm, &config.listen)?;
     let (events, receiver) = mpsc::channel(EVENTS_MAX);
-    let topic = |channel: Channel| (channel.topic(&config.chain).hash(), channel);
     let local = *swarm.local_peer_id();
     let mut task = Task {
         local,
         swarm,
         chain: config.chain,
         chain_protocol: config.software.chain_protocol,
-        topics: Channel::ALL.into_iter().map(topic).collect(),
         shared,
         events,
         connection_events: ConnectionEvents::default(),
@@ -113,7 +110,7 @@ pub(crate) async fn start(
         must_rank_listeners: false,
         has_new_links: false,
         faults: Faults::new(config.limits.faults_max, config.limits.block_for),
-        gossip_limiter: DeliveryLimiter::default(),
+        delivery_limiter: DeliveryLimiter::default(),
         rates: Rates::new(&config.limits),
         slow_peers: SlowPeers::default(),
         shared_keys: HashMap::new(),
@@ -123,20 +120,18 @@ pub(crate) async fn start(
     };
     task.reserve_places();
     task.await_listeners(pending).await?;
-    tokio::spawn(task.run(queues));
+    tokio::spawn(task.run(commands));
     Ok(receiver)
 }
 
 impl Task {
-    async fn run(mut self, mut queues: CommandQueues) {
+    async fn run(mut self, mut commands: mpsc::Receiver<Command>) {
         let mut tick = tokio::time::interval(TICK);
         tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        let mut bulk_open = true;
         loop {
             let step = tokio::select! {
                 event = self.swarm.select_next_some() => Step::Swarm(Box::new(event)),
-                command = queues.commands.recv() => Step::Command(command),
-                command = queues.bulk.recv(), if bulk_open => Step::Bulk(command),
+                command = commands.recv() => Step::Command(command),
                 Some(answer) = self.requests.next_answer() => Step::NodeAnswer(answer),
                 Some(resolved) = self.dialing.next_resolved() => Step::Resolved(resolved),
                 _ = tick.tick() => Step::Tick,
@@ -154,10 +149,7 @@ impl Task {
                     let _ = done.send(());
                     return;
                 }
-                Step::Command(Some(command)) | Step::Bulk(Some(command)) => {
-                    self.on_command(command);
-                }
-                Step::Bulk(None) => bulk_open = false,
+                Step::Command(Some(command)) => self.on_command(command),
                 Step::NodeAnswer(answer) => self.on_answered(answer),
                 Step::Resolved(resolved) => self.on_resolved(resolved),
                 Step::Tick => self.on_tick(Instant::now()),
@@ -170,12 +162,10 @@ impl Task {
 
     fn on_command(&mut self, command: Command) {
         match command {
-            Command::Publish {
-                channel,
-                data,
-                to,
-                done,
-            } => self.publish(channel, data, to, done),
+            Command::Publish { data, done } => {
+                // The publisher may not wait for the result.
+                let _ = done.send(self.publish(data));
+            }
             Command::Verdict {
                 id,
                 from,
@@ -237,16 +227,12 @@ impl Task {
         self.report_shared_keys(now);
         self.flow.throttle.remove_ended();
         self.publish_links();
-        let closed = self.flow.backlogs.enforce();
-        add_bytes(&self.shared.counters.connections_unread, closed);
     }
 
     fn on_swarm_event(&mut self, event: SwarmEvent<BehaviourEvent>) {
         let counters = &self.shared.counters;
         match event {
-            SwarmEvent::Behaviour(
-                BehaviourEvent::Consensus(event) | BehaviourEvent::Gossip(event),
-            ) => self.on_gossip(event),
+            SwarmEvent::Behaviour(BehaviourEvent::Gossip(event)) => self.on_gossip(event),
             SwarmEvent::Behaviour(BehaviourEvent::Direct(event)) => self.on_direct(event),
             SwarmEvent::Behaviour(BehaviourEvent::Requests(event)) => self.on_requests(event),
             SwarmEvent::Behaviour(BehaviourEvent::Identify(mut event)) => {

@@ -2,7 +2,7 @@
 //! so neither would notice.
 
 use super::Task;
-use crate::{lock, peer::Peer, versions::PACING_VERSION};
+use crate::{lock, peer::Peer};
 use libp2p::PeerId;
 use std::{
     collections::HashMap,
@@ -22,7 +22,6 @@ impl Task {
             // A link has one outbox for each process.
             if let Some(direct) = &link.direct
                 && direct.outboxes.len() > 1
-                && link.protocol >= Some(PACING_VERSION)
             {
                 let mut due = *known.get(&link.peer).unwrap_or(&(now + REPORT_INTERVAL));
                 if due <= now {

@@ -1,9 +1,10 @@
 //! Tests with hostile peers that speak the protocol: they use this crate's own swarm directly.
 
 use crate::{
-    Channel, Config, Event, Multiaddr, Network, Peer, Request, RequestError, Response,
+    Config, Event, Multiaddr, Network, Peer, Request, RequestError, Response,
     behaviour::{self, Behaviour, BehaviourEvent},
     frames::EncodedRequest,
+    gossip::topic,
     messages::{PEERS_PER_ANSWER_MAX, Payload, WireRequest, WireResponse},
     peer::split_identity,
     transport::FlowControl,
@@ -51,9 +52,6 @@ async fn honest_as(config: Config) -> (Network, mpsc::Receiver<Event>, Swarm<Beh
         }
     };
     timeout(TIMEOUT, connected).await.expect("connects");
-    let (behaviour, honest) = (hostile.behaviour_mut(), network.local().id());
-    behaviour.gossip.inner.add_explicit_peer(&honest);
-    behaviour.consensus.inner.add_explicit_peer(&honest);
     (network, events, hostile)
 }
 
@@ -227,14 +225,14 @@ async fn announcing_too_many_peers_is_a_fault() {
 #[tokio::test]
 async fn gossip_that_is_too_short_is_dropped() {
     let (network, mut events, mut hostile) = honest_and_hostile().await;
-    let topic = Channel::Consensus.topic(&ChainId([1; 32]));
+    let topic = topic(&ChainId([1; 32]));
     let received = async {
         let mut sent = 0;
         let messages: [&[u8]; 3] = [b"", b"abc", b"good\0\0\0\0"];
         loop {
             // Until the subscription of the honest node has arrived, nothing can be published.
             while let Some(message) = messages.get(sent) {
-                let gossip = &mut hostile.behaviour_mut().consensus.inner;
+                let gossip = &mut hostile.behaviour_mut().gossip.inner;
                 match gossip.publish(topic.hash(), message.to_vec()) {
                     Ok(_) => sent += 1,
                     Err(_) => break,
@@ -243,7 +241,7 @@ async fn gossip_that_is_too_short_is_dropped() {
             tokio::select! {
                 _ = hostile.select_next_some() => {}
                 event = events.recv() => match event {
-                    Some(Event::Delivered(gossip)) => return gossip.data,
+                    Some(Event::Delivered(delivery)) => return delivery.data,
                     other => panic!("{other:?}"),
                 },
             }
@@ -251,7 +249,7 @@ async fn gossip_that_is_too_short_is_dropped() {
     };
     let data = timeout(TIMEOUT, received).await.expect("is delivered");
     assert_eq!(data, b"good");
-    assert_eq!(network.metrics().gossip_in_messages, 1);
+    assert_eq!(network.metrics().messages_in, 1);
 }
 
 /// A peer sends more new messages than any honest peer can. Some are accepted, as many are ignored, and then the peer
@@ -259,9 +257,9 @@ async fn gossip_that_is_too_short_is_dropped() {
 #[tokio::test]
 async fn a_flood_of_gossip_is_blocked() {
     let mut slow = config(1);
-    slow.limits.gossip_per_second_max = 100;
+    slow.limits.messages_per_second_max = 100;
     let (network, mut events, mut hostile) = honest_as(slow).await;
-    let topic = Channel::Transactions.topic(&ChainId([1; 32]));
+    let topic = topic(&ChainId([1; 32]));
     let flooded = async {
         let mut next: u64 = 0;
         loop {
@@ -287,8 +285,8 @@ async fn a_flood_of_gossip_is_blocked() {
     timeout(TIMEOUT, flooded).await.expect("is cut off");
     let metrics = network.metrics();
     assert_eq!(metrics.peers_blocked, 1);
-    assert!(metrics.gossip_in_messages > 400, "{metrics:?}");
-    assert!(metrics.gossip_dropped > 200, "{metrics:?}");
+    assert!(metrics.messages_in > 400, "{metrics:?}");
+    assert!(metrics.messages_dropped > 200, "{metrics:?}");
 }
 
 /// A peer connects and authenticates, but never identifies itself.
@@ -320,30 +318,4 @@ async fn a_peer_that_does_not_identify_itself_is_disconnected() {
         .await
         .expect("is disconnected");
     assert!(events.try_recv().is_err(), "never announced");
-}
-
-/// A peer subscribes to gossip and never reads. Its connection is closed before the backlog fills the memory. This does
-/// not count as a fault.
-#[tokio::test]
-async fn a_peer_that_does_not_read_is_disconnected() {
-    let (network, mut events, hostile) = honest_and_hostile().await;
-    // Its connection stays open, but nobody reads from it.
-    let disconnected = async {
-        for message in 0_u64.. {
-            let mut envelope = vec![0; 1 << 20];
-            envelope[..8].copy_from_slice(&message.to_be_bytes());
-            let published = network.publish(Channel::Transactions, envelope);
-            let _ = published.expect("is not busy").await;
-            if let Ok(event) = events.try_recv() {
-                assert!(matches!(event, Event::Disconnected { .. }), "{event:?}");
-                return message;
-            }
-            assert!(message < 400, "the backlog is too large");
-        }
-        unreachable!()
-    };
-    timeout(TIMEOUT, disconnected).await.expect("disconnected");
-    let metrics = network.metrics();
-    assert_eq!((metrics.connections_unread, metrics.peers_blocked), (1, 0));
-    drop(hostile);
 }

@@ -2,7 +2,7 @@
 
 use crate::net::{CHAIN, Node, config, eventually, free_address, pair};
 use ledger::hash::ChainId;
-use p2p::{Error, Event, Multiaddr, Network, PROTOCOL_VERSION};
+use p2p::{Error, Event, Multiaddr, NAME_VERSION, Network};
 use std::{
     collections::HashSet,
     net::{IpAddr, TcpListener},
@@ -76,12 +76,12 @@ async fn a_peer_of_another_chain_is_disconnected() {
     assert_eq!(peer, b.peer());
     assert_eq!(
         theirs,
-        format!("tintype/{PROTOCOL_VERSION}/{}", ChainId([0xee; 32]))
+        format!("tintype/{NAME_VERSION}/{}", ChainId([0xee; 32]))
     );
     let (peer, theirs) = b.wait("wrong chain", saw).await;
     assert_eq!(
         (peer, theirs),
-        (a.peer(), format!("tintype/{PROTOCOL_VERSION}/{CHAIN}"))
+        (a.peer(), format!("tintype/{NAME_VERSION}/{CHAIN}"))
     );
     assert!(a.peers().is_empty() && b.peers().is_empty());
 }
@@ -181,13 +181,13 @@ async fn dialling_each_other_at_once_is_one_peer() {
     let (mut a, mut b) = tokio::join!(Node::start(left), Node::start(right));
     a.connected(b.peer()).await;
     b.connected(a.peer()).await;
-    let sent = a.network.publish(p2p::Channel::Consensus, b"x".to_vec());
+    let sent = a.network.publish(b"x".to_vec());
     assert_eq!(
         sent.expect("the outcome arrives").await,
         p2p::PublishOutcome::Sent
     );
     match b.next().await {
-        Event::Delivered(gossip) => assert_eq!(gossip.data, b"x"),
+        Event::Delivered(delivery) => assert_eq!(delivery.data, b"x"),
         other => panic!("{other:?}"),
     }
     assert_eq!(a.peers(), [b.peer()]);

@@ -4,13 +4,13 @@ use crate::{
     cable::Cable,
     net::{Node, TIMEOUT},
 };
-use p2p::{Channel, PublishOutcome, Verdict};
+use p2p::{PublishOutcome, Verdict};
 
 /// Publishes a message as soon as a peer can receive it.
 async fn publish(from: &Node, message: &[u8]) {
     let published = async {
         loop {
-            let sent = from.network.publish(Channel::Consensus, message.to_vec());
+            let sent = from.network.publish(message.to_vec());
             match sent.expect("the network runs").await {
                 PublishOutcome::NoPeers => tokio::task::yield_now().await,
                 PublishOutcome::Sent => return,
@@ -44,8 +44,8 @@ async fn a_peer_that_lost_its_connections_can_publish_again() {
     stays.disconnected(lost.peer()).await;
     stays.connected(back.peer()).await;
     back.connected(stays.peer()).await;
-    publish(&back, b"a vote").await;
-    stays.expect_gossip(b"a vote", Verdict::Accept).await;
-    publish(&stays, b"another vote").await;
-    back.expect_gossip(b"another vote", Verdict::Accept).await;
+    publish(&back, b"a root").await;
+    stays.expect_message(b"a root", Verdict::Accept).await;
+    publish(&stays, b"another root").await;
+    back.expect_message(b"another root", Verdict::Accept).await;
 }

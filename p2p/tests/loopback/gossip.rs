@@ -22,7 +22,7 @@ async fn gossip_is_forwarded_once_and_only_when_accepted() {
         panic!("four nodes")
     };
 
-    let publish = |data: &[u8]| a.network.publish(Channel::Consensus, data.to_vec());
+    let publish = |data: &[u8]| a.network.publish(data.to_vec());
     assert_eq!(
         publish(b"ignored").expect("published").await,
         PublishOutcome::Sent
@@ -40,54 +40,19 @@ async fn gossip_is_forwarded_once_and_only_when_accepted() {
         PublishOutcome::Sent
     );
 
-    b.expect_gossip(b"ignored", Verdict::Ignore).await;
+    b.expect_message(b"ignored", Verdict::Ignore).await;
     for data in [b"first".as_slice(), b"second"] {
-        for node in [&mut *b, &mut *c, &mut *d] {
-            node.expect_gossip(data, Verdict::Accept).await;
-        }
+        b.forward(data, c.peer()).await;
+        c.forward(data, d.peer()).await;
+        d.expect_message(data, Verdict::Accept).await;
     }
     // The last message has passed all nodes. Any duplicate, or any message that bypassed the second node, would have
     // arrived before it.
-    let last = d.network.publish(Channel::Transactions, b"back".to_vec());
+    let last = d.network.publish(b"back".to_vec());
     assert_eq!(last.expect("published").await, PublishOutcome::Sent);
-    for node in [c, b, a] {
-        node.expect_gossip(b"back", Verdict::Accept).await;
-    }
-}
-
-#[tokio::test]
-async fn consensus_messages_can_be_published_again() {
-    let (a, mut b) = pair().await;
-    let vote = b"vote".to_vec();
-    let first = a.network.publish(Channel::Consensus, vote.clone());
-    assert_eq!(first.expect("published").await, PublishOutcome::Sent);
-    b.expect_gossip(b"vote", Verdict::Accept).await;
-    for _ in 0..3 {
-        let again = a.network.publish_again(Channel::Consensus, vote.clone());
-        assert_eq!(again.expect("published").await, PublishOutcome::Sent);
-        b.expect_gossip(b"vote", Verdict::Accept).await;
-    }
-}
-
-/// The edition of a message is not signed. So changing it must not make an old transaction look new.
-#[tokio::test]
-async fn transactions_are_not_delivered_again_with_another_edition() {
-    let (a, mut b) = pair().await;
-    let publish = |data: &[u8]| a.network.publish(Channel::Transactions, data.to_vec());
-    assert_eq!(
-        publish(b"old").expect("published").await,
-        PublishOutcome::Sent
-    );
-    b.expect_gossip(b"old", Verdict::Accept).await;
-    let again = a
-        .network
-        .publish_again(Channel::Transactions, b"old".to_vec());
-    assert_eq!(again.expect("published").await, PublishOutcome::Sent);
-    assert_eq!(
-        publish(b"new").expect("published").await,
-        PublishOutcome::Sent
-    );
-    b.expect_gossip(b"new", Verdict::Accept).await;
+    c.forward(b"back", b.peer()).await;
+    b.forward(b"back", a.peer()).await;
+    a.expect_message(b"back", Verdict::Accept).await;
 }
 
 /// Many peers that each stay below the rate limit can make an honest node forward more than the limit. It must not be
@@ -95,56 +60,46 @@ async fn transactions_are_not_delivered_again_with_another_edition() {
 #[tokio::test]
 async fn a_peer_may_forward_any_number_of_good_messages() {
     let mut strict = config(1, &[]);
-    strict.limits.gossip_per_second_max = 10;
+    strict.limits.messages_per_second_max = 10;
     let mut a = Node::start(strict).await;
     let mut b = Node::new(2, &[a.address()]).await;
     a.connected(b.peer()).await;
     b.connected(a.peer()).await;
     for number in 0..500 {
         let data = format!("message {number}").into_bytes();
-        let published = b.network.publish(Channel::Transactions, data.clone());
+        let published = b.network.publish(data.clone());
         assert_eq!(published.expect("published").await, PublishOutcome::Sent);
-        a.expect_gossip(&data, Verdict::Accept).await;
+        a.expect_message(&data, Verdict::Accept).await;
     }
     assert_eq!(a.network.metrics().peers_blocked, 0);
 }
 
 #[tokio::test]
-async fn every_channel_carries_its_largest_message_and_no_larger() {
+async fn gossip_carries_its_largest_message_and_no_larger() {
     let (a, mut b) = pair().await;
-    for channel in Channel::ALL {
-        let max = channel.bytes_max();
-        let error = a.network.publish(channel, vec![7; max + 1]).err();
-        assert_eq!(
-            error,
-            Some(PublishError::TooLarge {
-                found: max + 1,
-                max
-            })
-        );
-        let sent = a
-            .network
-            .publish(channel, vec![7; max])
-            .expect("published")
-            .await;
-        assert_eq!(sent, PublishOutcome::Sent);
-        let gossip = b.gossip().await;
-        assert_eq!((gossip.channel, gossip.data.len()), (channel, max));
-        assert!(gossip.data.iter().all(|byte| *byte == 7));
-        assert_eq!(gossip.from, a.peer());
-    }
+    let max = Channel::Attestations.bytes_max();
+    let found = max + 1;
+    let error = a.network.publish(vec![7; found]).err();
+    assert_eq!(error, Some(PublishError::TooLarge { found, max }));
+    let sent = a.network.publish(vec![7; max]).expect("published").await;
+    assert_eq!(sent, PublishOutcome::Sent);
+    let received = b.delivery().await;
+    assert_eq!(received.data, vec![7; max]);
+    assert_eq!(
+        (received.channel, received.from),
+        (Channel::Attestations, a.peer())
+    );
     let metrics = b.network.metrics();
-    assert_eq!((metrics.gossip_in_messages, metrics.gossip_dropped), (3, 0));
+    assert_eq!((metrics.messages_in, metrics.messages_dropped), (1, 0));
 }
 
 #[tokio::test]
 async fn publishing_without_peers_is_no_error() {
     let node = Node::new(1, &[]).await;
-    let sent = node.network.publish(Channel::Consensus, b"alone".to_vec());
+    let sent = node.network.publish(b"alone".to_vec());
     assert_eq!(sent.expect("published").await, PublishOutcome::NoPeers);
-    assert_eq!(node.network.metrics().gossip_without_peers, 1);
     node.network.stop().await;
-    let stopped = node.network.publish(Channel::Consensus, b"late".to_vec());
+    let stopped = node.network.publish(b"late".to_vec());
     assert_eq!(stopped.err(), Some(PublishError::Stopped));
 }
 
@@ -162,9 +117,9 @@ async fn a_peer_that_sends_rejected_messages_is_blocked_for_a_while() {
 
     for message in [b"false 1", b"false 2"] {
         assert_eq!(a.peers(), [b.peer()], "one fault is not enough");
-        let sent = b.network.publish(Channel::Attestations, message.to_vec());
+        let sent = b.network.publish(message.to_vec());
         assert_eq!(sent.expect("published").await, PublishOutcome::Sent);
-        a.expect_gossip(message, Verdict::Reject).await;
+        a.expect_message(message, Verdict::Reject).await;
     }
     a.disconnected(b.peer()).await;
     b.disconnected(a.peer()).await;
@@ -174,7 +129,7 @@ async fn a_peer_that_sends_rejected_messages_is_blocked_for_a_while() {
     })
     .await;
     let metrics = a.network.metrics();
-    assert_eq!((metrics.gossip_rejected, metrics.peers_blocked), (2, 1));
+    assert_eq!((metrics.messages_rejected, metrics.peers_blocked), (2, 1));
 
     a.connected(b.peer()).await;
     let blocked_for = blocked_at.elapsed();
@@ -188,9 +143,9 @@ async fn the_forwarder_is_named() {
     let mut c = Node::new(3, &[b.address()]).await;
     c.connected(b.peer()).await;
     b.connected(c.peer()).await;
-    let sent = a.network.publish(Channel::Consensus, b"news".to_vec());
+    let sent = a.network.publish(b"news".to_vec());
     assert_eq!(sent.expect("published").await, PublishOutcome::Sent);
-    b.expect_gossip(b"news", Verdict::Accept).await;
+    b.forward(b"news", c.peer()).await;
     let from = c
         .wait("news", |event| match event {
             Event::Delivered(gossip) => Some(gossip.from),
@@ -205,7 +160,7 @@ async fn the_forwarder_is_named() {
 async fn a_peer_without_gossip_can_send_requests() {
     let (mut a, mut b) = pair().await;
     let mut silent = config(3, &[a.address()]);
-    silent.receives_gossip = false;
+    silent.receives_messages = false;
     let mut silent = Node::start(silent).await;
     silent.connected(a.peer()).await;
     let (asker, to) = (silent.network.clone(), a.peer());
@@ -221,9 +176,9 @@ async fn a_peer_without_gossip_can_send_requests() {
     assert!(a.peers().contains(&from));
     reply.send(Response::Root(None));
     assert!(asking.await.expect("it was asked").is_ok());
-    let published = a.network.publish(Channel::Consensus, b"vote".to_vec());
+    let published = a.network.publish(b"root".to_vec());
     assert_eq!(published.expect("published").await, PublishOutcome::Sent);
-    b.expect_gossip(b"vote", Verdict::Accept).await;
+    b.expect_message(b"root", Verdict::Accept).await;
     // This answer arrives after any gossip that `a` could have sent before.
     let (asker, question) = (silent.network.clone(), Request::Root { height: Height(2) });
     tokio::spawn(async move { asker.request(to, question).await });
@@ -235,4 +190,6 @@ async fn a_peer_without_gossip_can_send_requests() {
     let received = std::iter::from_fn(|| silent.events.try_recv().ok());
     let gossip = received.filter(|event| matches!(event, Event::Delivered(_)));
     assert_eq!(gossip.count(), 0);
+    let link = a.link_where(|link| link.peer == silent.peer()).await;
+    assert!(link.direct.is_none());
 }

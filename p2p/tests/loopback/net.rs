@@ -2,7 +2,9 @@
 
 use crate::free_ports::free_ports;
 use ledger::{hash::ChainId, keys::SecretKey};
-use p2p::{Config, Delivery, Event, Multiaddr, Network, Peer, PeerInfo, Verdict};
+use p2p::{
+    Bulk, Config, Delivery, DirectLink, Event, Link, Multiaddr, Network, Peer, PeerInfo, Verdict,
+};
 use std::time::Duration;
 use tokio::{sync::mpsc, time::Instant};
 
@@ -99,20 +101,41 @@ impl Node {
         .await;
     }
 
-    pub async fn gossip(&mut self) -> Delivery {
-        self.wait("gossip", |event| match event {
-            Event::Delivered(gossip) => Some(gossip),
+    pub async fn delivery(&mut self) -> Delivery {
+        self.wait("a message", |event| match event {
+            Event::Delivered(delivery) => Some(delivery),
             _ => None,
         })
         .await
     }
 
     /// Receives the next message, checks its content, and reports a verdict.
-    pub async fn expect_gossip(&mut self, expected: &[u8], verdict: Verdict) {
-        let gossip = self.gossip().await;
+    pub async fn expect_message(&mut self, expected: &[u8], verdict: Verdict) {
+        let delivery = self.delivery().await;
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        assert_eq!(text(&gossip.data), text(expected), "at {}", self.peer());
-        self.network.verdict(gossip.id, gossip.from, verdict);
+        assert_eq!(text(&delivery.data), text(expected), "at {}", self.peer());
+        self.network.verdict(delivery.id, delivery.from, verdict);
+    }
+
+    /// Receives the next attestation, checks its content, and forwards it.
+    pub async fn forward(&mut self, expected: &[u8], to: Peer) {
+        let Delivery { id, from, data, .. } = self.delivery().await;
+        assert_eq!(data, expected, "at {}", self.peer());
+        self.network.accept_and_forward(id, from, vec![to]);
+    }
+
+    pub async fn link_where(&self, is_wanted: impl Fn(&Link) -> bool) -> Link {
+        let mut links = self.network.links();
+        let found = links.wait_for(|links| links.iter().any(&is_wanted));
+        let links = tokio::time::timeout(TIMEOUT, found).await;
+        let links = links.expect("in time").expect("runs");
+        let link = links.iter().find(|link| is_wanted(link));
+        link.expect("is there").clone()
+    }
+
+    pub async fn stream_where(&self, is_wanted: impl Fn(&DirectLink) -> bool) -> DirectLink {
+        let link = self.link_where(|link| link.direct.as_ref().is_some_and(&is_wanted));
+        link.await.direct.expect("is direct")
     }
 
     pub fn peers(&self) -> Vec<Peer> {
@@ -128,6 +151,15 @@ pub async fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
         assert!(Instant::now() < deadline, "not in time: {what}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
+}
+
+/// An envelope in one piece.
+pub fn envelope(bytes: Vec<u8>) -> [Bulk; 1] {
+    [Bulk::Piece {
+        number: 0,
+        range: 0..bytes.len(),
+        envelope: bytes.into(),
+    }]
 }
 
 /// Two nodes, connected: the second dialled the first.

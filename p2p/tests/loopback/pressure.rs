@@ -2,9 +2,9 @@
 
 use crate::{
     cable::{connect, socket_address},
-    net::{Node, TIMEOUT, config, eventually, free_address, pair},
+    net::{Node, TIMEOUT, config, envelope, eventually, free_address, pair},
 };
-use p2p::{Channel, Event, PublishOutcome, Request, RequestError, Response};
+use p2p::{Event, Request, RequestError, Response};
 use tokio::net::TcpStream;
 
 /// Reads until the other side closes or resets.
@@ -55,34 +55,24 @@ async fn half_open_connections_do_not_block_other_peers() {
     }
 }
 
-/// A node reads no events for a while. Gossip beyond the limits is dropped and counted, and requests are refused. The
+/// A node reads no events for a while. Messages beyond the limits are dropped and counted, and requests are refused. The
 /// network task keeps running, and connection events are complete and in order.
 #[tokio::test]
-async fn a_node_that_reads_no_events_loses_only_gossip() {
+async fn a_node_that_reads_no_events_loses_only_messages() {
     const MESSAGES: u64 = 8000;
     let mut a = Node::new(1, &[]).await;
     let mut b = Node::new(2, &[a.address()]).await;
     b.connected(a.peer()).await;
-    let mut sent = 0;
+    let stream = b.stream_where(|_| true).await;
     for i in 0..MESSAGES {
         let message = format!("message {i}").into_bytes();
-        match b
-            .network
-            .publish(Channel::Transactions, message)
-            .expect("published")
-            .await
-        {
-            PublishOutcome::Sent => sent += 1,
-            // The queue for this slow peer is full.
-            PublishOutcome::Dropped => tokio::task::yield_now().await,
-            other => panic!("{other:?}"),
-        }
+        b.network.send_bulk(&stream, &envelope(message));
     }
+    let sent = MESSAGES - b.network.metrics().messages_missed;
     let waiting = 4096 / 4;
     eventually("all messages are queued or dropped", || {
         let metrics = a.network.metrics();
-        metrics.gossip_in_messages > waiting
-            && metrics.gossip_dropped == metrics.gossip_in_messages - waiting
+        metrics.messages_in == sent && metrics.messages_dropped == sent - waiting
     })
     .await;
     // Connections still work, so the network task is running.
@@ -102,14 +92,14 @@ async fn a_node_that_reads_no_events_loses_only_gossip() {
     .await;
 
     let mut events = Vec::new();
-    let mut gossip = 0;
+    let mut delivered = 0;
     while events.last() != Some(&("went", b.peer())) {
         match a.next().await {
             Event::Connected { peer } => events.push(("came", peer)),
             Event::Disconnected { peer } => events.push(("went", peer)),
             Event::Delivered(message) => {
                 assert_eq!(message.from, b.peer());
-                gossip += 1;
+                delivered += 1;
             }
             other => panic!("{other:?}"),
         }
@@ -121,7 +111,7 @@ async fn a_node_that_reads_no_events_loses_only_gossip() {
         ("went", b.peer()),
     ];
     assert_eq!(events, expected);
-    assert_eq!(gossip, waiting, "of {sent} sent");
+    assert_eq!(delivered, waiting, "of {sent} sent");
 }
 
 /// Unknown peers use up the limit for incoming connections, and the node can still dial.
@@ -152,9 +142,9 @@ async fn unknown_peers_cannot_use_all_connections() {
     assert!(open <= 4, "{open} connections");
 }
 
-/// Votes are not delayed by large answers: 6 answers of 7 MiB are sent while votes are published, and the votes arrive first.
+/// Votes are not delayed by large answers: 6 answers of 7 MiB are sent while votes are sent, and the votes arrive first.
 #[tokio::test]
-async fn gossip_is_not_delayed_by_large_answers() {
+async fn votes_are_not_delayed_by_large_answers() {
     // The answers may take long, because a busy machine is not the subject of this test.
     let patient = |seed, peers: &[_]| {
         let mut config = config(seed, peers);
@@ -165,6 +155,7 @@ async fn gossip_is_not_delayed_by_large_answers() {
     let mut b = Node::start(patient(2, &[a.address()])).await;
     a.connected(b.peer()).await;
     b.connected(a.peer()).await;
+    let stream = a.stream_where(|_| true).await;
     let id = ledger::hash::Hash([1; 32]);
     let asks: Vec<_> = (0..6)
         .map(|_| {
@@ -193,9 +184,8 @@ async fn gossip_is_not_delayed_by_large_answers() {
     let mut overtaking = 0;
     for i in 0..50 {
         let vote = format!("vote {i}").into_bytes();
-        let sent = network.publish(Channel::Consensus, vote.clone());
-        assert_eq!(sent.expect("published").await, PublishOutcome::Sent);
-        b.expect_gossip(&vote, p2p::Verdict::Accept).await;
+        network.send(&stream, &[vote.as_slice().into()]);
+        b.expect_message(&vote, p2p::Verdict::Accept).await;
         overtaking += u32::from(asks.iter().any(|ask| !ask.is_finished()));
     }
     for ask in asks {

@@ -5,7 +5,7 @@ use crate::{
     net::{Node, config, eventually},
     pressure::closed,
 };
-use p2p::{Channel, PublishOutcome, Verdict};
+use p2p::{PublishOutcome, Verdict};
 
 /// 64 silent connections from four addresses. Whenever one is closed, the attacker opens a new one.
 #[tokio::test]
@@ -112,39 +112,27 @@ async fn connect_crowd(node: &mut Node) -> Vec<(Cable, Node)> {
 }
 
 #[tokio::test]
-async fn only_the_named_peers_get_a_message() {
+async fn all_peers_get_an_attestation_from_its_author() {
     let mut node = Node::new(1, &[]).await;
     let mut peers = connect_crowd(&mut node).await;
-    for channel in [Channel::Consensus, Channel::Transactions] {
-        let named = vec![peers[0].1.peer()];
-        let published = node
-            .network
-            .publish_to(named, channel, b"one".into(), false);
-        assert_eq!(published.expect("queued").await, PublishOutcome::Sent);
-        let published = node.network.publish(channel, b"all".into());
-        assert_eq!(published.expect("queued").await, PublishOutcome::Sent);
-        peers[0].1.expect_gossip(b"one", Verdict::Keep).await;
-        for (_, peer) in &mut peers {
-            peer.expect_gossip(b"all", Verdict::Keep).await;
-        }
+    let published = node.network.publish(b"all".into());
+    assert_eq!(published.expect("queued").await, PublishOutcome::Sent);
+    for (_, peer) in &mut peers {
+        peer.expect_message(b"all", Verdict::Keep).await;
     }
 }
 
 #[tokio::test]
 async fn forwarded_messages_reach_a_validator_although_strangers_fill_the_mesh() {
-    // It is configured, but dials in itself, and last.
-    let stopped = Node::new(2, &[]).await;
-    let former_address = stopped.address();
-    stopped.network.stop().await;
-    let mut node = Node::new(1, &[former_address]).await;
+    let mut node = Node::new(1, &[]).await;
     let peers = connect_crowd(&mut node).await;
     let mut validator = Node::new(2, &[node.address()]).await;
     node.connected(validator.peer()).await;
     for number in 0..200_u16 {
-        let (envelope, sender) = (number.to_be_bytes(), &peers[0].1.network);
-        let published = sender.publish(Channel::Transactions, envelope.into());
+        let (root, sender) = (number.to_be_bytes(), &peers[0].1.network);
+        let published = sender.publish(root.into());
         assert_eq!(published.expect("queued").await, PublishOutcome::Sent);
-        node.expect_gossip(&envelope, Verdict::Accept).await;
-        validator.expect_gossip(&envelope, Verdict::Keep).await;
+        node.forward(&root, validator.peer()).await;
+        validator.expect_message(&root, Verdict::Keep).await;
     }
 }

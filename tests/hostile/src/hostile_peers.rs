@@ -1,6 +1,6 @@
 //! Hostile peers without a validator's key. They use the project's own network crate, and connect only to the given nodes.
 
-use crate::{relay, scene::Scene, testnet::Node};
+use crate::{direct, pause::wait_until, relay, scene::Scene, testnet::Node};
 use anyhow::Result;
 use ledger::{block::CertifiedHeader, codec, hash::ChainId, keys::SecretKey, units::Height};
 use p2p::{Config, Event, Network, Peer, Reply, Request, Response, Status};
@@ -16,6 +16,7 @@ pub const HONEST_ADDRESS: Ipv4Addr = Ipv4Addr::LOCALHOST;
 const CROWD_ADDRESSES: u8 = 13;
 /// How long a node may take to answer a status request.
 const STATUS_LIMIT: Duration = Duration::from_secs(10);
+const STREAMS_LIMIT: Duration = Duration::from_secs(30);
 pub const HEAD_BYTES_MAX: usize = 64 << 10;
 
 /// An address of this machine that no honest node uses.
@@ -55,7 +56,7 @@ impl<'a> PeerFactory<'a> {
         })
     }
 
-    /// Without this the peers have only gossip, like those of release `1807688`.
+    /// Without this the peers only send and answer requests, and nodes poll their status.
     pub const fn with_direct_streams(mut self) -> Self {
         self.has_direct_streams = true;
         self
@@ -76,7 +77,7 @@ impl<'a> PeerFactory<'a> {
             config.listen = vec![format!("/ip4/{source}/tcp/0").parse()?];
         }
         config.limits.peers_target = 0;
-        config.has_direct_streams = self.has_direct_streams;
+        config.receives_messages = self.has_direct_streams;
         let (network, mut events) = self.runtime.block_on(Network::start(config))?;
         self.runtime.spawn(async move {
             while let Some(event) = events.recv().await {
@@ -90,6 +91,11 @@ impl<'a> PeerFactory<'a> {
                 }
             }
         });
+        if self.has_direct_streams {
+            // An attack without streams would reach no node, and pass.
+            let has_all = || (direct::streams(&network).len() >= nodes.len()).then_some(());
+            wait_until("the peer has its direct streams", STREAMS_LIMIT, has_all)?;
+        }
         Ok(network)
     }
 
@@ -124,7 +130,7 @@ impl<'a> PeerFactory<'a> {
     pub fn status_of(&self, node: &Node) -> Result<Status> {
         let asker = self.connect_silent(HONEST_ADDRESS, std::slice::from_ref(node))?;
         let peers = || asker.peers().first().map(|info| info.peer);
-        let peer = crate::pause::wait_until("the peer is connected", STATUS_LIMIT, peers)?;
+        let peer = wait_until("the peer is connected", STATUS_LIMIT, peers)?;
         match self
             .runtime
             .block_on(asker.request(peer, Request::Status))?

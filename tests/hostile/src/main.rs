@@ -3,6 +3,7 @@
 //! and fails if the network does not keep working.
 
 mod attack;
+mod direct;
 mod hostile_peers;
 mod load;
 mod measure;

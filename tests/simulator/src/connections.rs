@@ -5,10 +5,7 @@
 
 use super::{Event, Simulation, Violation, network::Link, sync::micros};
 use ledger::keys::PublicKey;
-use node_network::{Needs, NetworkInput, PeerLink, RELAYING_VERSION, peers_pause};
-
-/// Releases that speak only earlier versions have no direct streams.
-const DIRECT_VERSION: u32 = 6;
+use node_network::{Needs, NetworkInput, PeerLink, peers_pause};
 
 impl Simulation {
     /// Gives pairs of nodes a new stream, if both run and one reaches the other.
@@ -22,15 +19,12 @@ impl Simulation {
                 continue;
             }
             let number = self.next_number();
-            let protocol = self.older_protocol(a, b).unwrap_or(RELAYING_VERSION);
             for (node, peer) in [(a, b), (b, a)] {
                 let link = PeerLink {
                     key: self.nodes[peer].public_key,
                     is_configured: self.is_configured(node, peer),
-                    stream: (protocol >= DIRECT_VERSION).then_some(number),
-                    protocol: Some(protocol),
-                    receives_gossip: true,
-                    ..silent_peer(0)
+                    stream: Some(number),
+                    needs: None,
                 };
                 self.nodes[node]
                     .driver
@@ -39,12 +33,6 @@ impl Simulation {
                 self.schedule_report(node);
             }
         }
-    }
-
-    /// The version of the peer protocol between two nodes, unless it is the newest.
-    pub(super) fn older_protocol(&self, a: usize, b: usize) -> Option<u32> {
-        let older = self.world.older_peer;
-        older.filter(|_| a.max(b) + 1 == self.world.nodes)
     }
 
     /// Connects the nodes between which a link is up that was down `before`.
@@ -99,7 +87,5 @@ const fn silent_peer(number: u8) -> PeerLink {
         is_configured: false,
         stream: None,
         needs: None,
-        protocol: None,
-        receives_gossip: false,
     }
 }

@@ -1,9 +1,6 @@
 //! Drives each node's [`NetworkCore`], as the runtime of a real node does.
 
-use super::{
-    Event, Simulation, Violation, answers::OpenAnswer, fetching::Fetch, gossip::GossipPayload,
-    network::Packet,
-};
+use super::{Event, Simulation, Violation, answers::OpenAnswer, fetching::Fetch, network::Packet};
 use ledger::{
     hash::ChainId,
     keys::{PublicKey, SecretKey},
@@ -12,10 +9,7 @@ use node_network::{
     NetworkCore, NetworkEffect, NetworkInput, PeerLink, RequestId, Route, Transmission, Wanted,
 };
 use replica::Input;
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{collections::BTreeMap, time::Duration};
 
 pub(super) struct Driver {
     pub core: NetworkCore,
@@ -30,7 +24,6 @@ pub(super) struct Driver {
     pub repeated: Option<((PublicKey, Wanted), u64, u64)>,
     /// The requests of peers whose answers are not written yet, by their tickets.
     pub answers: BTreeMap<u64, OpenAnswer>,
-    pub seen_gossip: BTreeSet<u64>,
     tick_at: Option<Duration>,
 }
 
@@ -44,7 +37,6 @@ impl Driver {
             requests: BTreeMap::new(),
             repeated: None,
             answers: BTreeMap::new(),
-            seen_gossip: BTreeSet::new(),
             tick_at: None,
         }
     }
@@ -102,13 +94,6 @@ impl Simulation {
                         let held_us = self.relay_delay_us(node, &transmission);
                         self.send_late(node, to, Packet::Envelopes(transmission.clone()), held_us);
                     }
-                }
-                NetworkEffect::PublishEnvelope(to, bytes) => {
-                    self.publish(node, &to, &GossipPayload::Envelope(bytes))
-                }
-                NetworkEffect::PublishMessage(..) if self.withholds(node) => {}
-                NetworkEffect::PublishMessage(to, message) => {
-                    self.publish(node, &to, &GossipPayload::Message(message.into()))
                 }
                 NetworkEffect::AnswerTurn { ticket, bytes_max } => {
                     self.answer_in_turn(node, ticket, bytes_max)

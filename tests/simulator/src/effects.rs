@@ -23,7 +23,7 @@ impl Simulation {
         }
     }
 
-    pub(super) fn receive_message(
+    fn receive_message(
         &mut self,
         node: usize,
         from: PublicKey,
@@ -229,12 +229,12 @@ impl Simulation {
                     (*transactions, *epoch) =
                         self.falsify(node, std::mem::take(transactions), *epoch);
                 }
-                self.remember_gossiped(&*transactions);
+                self.remember_sent(&*transactions);
             }
-            NetworkCommand::PassOn { transactions, .. } => self.remember_gossiped(&*transactions),
+            NetworkCommand::PassOn { transactions, .. } => self.remember_sent(&*transactions),
             NetworkCommand::Announce(transactions)
             | NetworkCommand::Resend { transactions, .. } => {
-                self.remember_gossiped(transactions.iter().map(|(_, one)| one));
+                self.remember_sent(transactions.iter().map(|(_, one)| one));
             }
             _ => {}
         }

@@ -198,7 +198,7 @@ impl Simulation {
                     .flat_map(|c| &c.block.transactions)
                     .map(|one| one.id());
                 let committed = committed.filter(|id| missing.binary_search(id).is_ok());
-                let committed = committed.filter_map(|id| self.gossiped.get(&id).cloned());
+                let committed = committed.filter_map(|id| self.sent_transactions.get(&id).cloned());
                 let pending = missing
                     .iter()
                     .filter_map(|id| replica?.transaction(id).cloned());

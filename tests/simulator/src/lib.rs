@@ -6,7 +6,7 @@
 //! - The world: `world` has the settings, `topology` the links, `swarm` chooses them from a seed, `findings` runs many.
 //! - A node: `effects` drives its replica and `sync` its state machines of sync, beside `disk`,
 //!   `clocks`, `machines`, `fetching`, `answers` and `snapshots`. All that it sends goes through `network` and
-//!   `bandwidth`, as its network core decides (`driver`, `connections`, `gossip`).
+//!   `bandwidth`, as its network core decides (`driver`, `connections`, `envelopes`).
 //! - What happens to it: `clients`, `load`, `programs`, `upgrades`, `partitions`, `crashes`,
 //!   `freezes`, `malicious`, `lies` and `relays`.
 //! - The checks: `chain`, `accepted`, `statuses`, `pictures` and `recovery`.
@@ -22,10 +22,10 @@ mod crashes;
 mod disk;
 mod driver;
 mod effects;
+mod envelopes;
 mod fetching;
 mod findings;
 mod freezes;
-mod gossip;
 mod lies;
 mod load;
 mod machines;
@@ -67,7 +67,7 @@ use chain::{Choice, Position};
 use clocks::Clock;
 use disk::Disk;
 use driver::Driver;
-use gossip::Gossiped;
+use envelopes::SentTransactions;
 use ledger::{
     block::CommittedBlock,
     hash::{Address, Domain, Hasher},
@@ -236,7 +236,7 @@ pub struct Simulation {
     seen_blocks: Vec<CompactBlock>,
     /// All replicas share it, so that no vote is verified twice.
     signatures: SignatureCache,
-    gossiped: Gossiped,
+    sent_transactions: SentTransactions,
     client: SecretKey,
     submissions: Submissions,
     accepted: Accepted,
@@ -299,7 +299,7 @@ impl Simulation {
             signed: BTreeMap::new(),
             seen_blocks: Vec::new(),
             signatures: SignatureCache::new(origin.chain),
-            gossiped: Gossiped::new(),
+            sent_transactions: SentTransactions::new(),
             client: client(),
             submissions: Submissions::default(),
             accepted: Accepted::default(),

@@ -73,7 +73,7 @@ impl Simulation {
                 objects[object][position] ^= 1 << self.random.below(8);
             }
             Answer::Data(Fetched::Bodies(bodies)) if corrupts => {
-                *bodies = Vec::from_iter(self.gossiped.values().next().cloned());
+                *bodies = Vec::from_iter(self.sent_transactions.values().next().cloned());
             }
             Answer::Data(Fetched::Blocks(blocks)) if corrupts && !blocks.is_empty() => {
                 let block = self.random.index(blocks.len());

@@ -6,7 +6,6 @@
 use super::{
     Event, Simulation, Violation,
     fetching::{Fetch, SyncObject},
-    gossip::GossipPayload,
 };
 use ledger::{block::CertifiedHeader, codec, transaction::VerifiedTransaction};
 use node_network::{Fetched, Needs, NetworkInput, Transmission, Wanted};
@@ -34,8 +33,6 @@ pub(super) enum Packet {
     Consensus(Message),
     /// Any other packet of a direct stream.
     Direct(node_network::Packet),
-    /// Copies have the same id.
-    Gossip(u64, GossipPayload),
     /// Of two greetings the one with the higher number counts.
     Greeting(u64, Needs),
     Envelopes(Transmission),
@@ -53,10 +50,6 @@ impl Packet {
     pub(super) fn bytes(&self) -> u64 {
         let bytes = match self {
             Self::Consensus(message) => codec::encode(message).len(),
-            Self::Gossip(_, GossipPayload::Message(message)) => {
-                REQUEST_BYTES + codec::encode(&**message).len()
-            }
-            Self::Gossip(_, GossipPayload::Envelope(bytes)) => REQUEST_BYTES + bytes.len(),
             Self::Direct(packet) => codec::encode(packet).len(),
             Self::Greeting(_, needs) => needs.encode().len(),
             Self::UpgradeApproval(approval) => codec::encode(approval.signed()).len(),
@@ -156,7 +149,6 @@ impl Simulation {
         let needs_replica = matches!(
             packet,
             Packet::Consensus(_)
-                | Packet::Gossip(..)
                 | Packet::Envelopes(Transmission::Piece { .. })
                 | Packet::UpgradeApproval(_)
         );
@@ -171,7 +163,6 @@ impl Simulation {
                 let from = self.nodes[from].public_key;
                 self.step_filtered(to, Input::Message { from, message })
             }
-            Packet::Gossip(id, payload) => self.receive_gossip(from, to, id, &payload),
             Packet::Direct(packet) => {
                 if let node_network::Packet::Heartbeat(heartbeat) = &packet {
                     self.record_heartbeat(to, from, heartbeat);

@@ -46,7 +46,7 @@ impl Submissions {
         self.accepted.entry((node, id)).or_insert(height);
     }
 
-    /// A node has put a transaction into its mempool. It may gossip it and crash before it answers,
+    /// A node has put a transaction into its mempool. It may send it to peers and crash before it answers,
     /// or be wiped and take it again at a lower height.
     pub(super) fn admit(&mut self, id: TxId, height: Height) {
         let lowest = self.admitted.entry(id).or_insert(height);

@@ -79,7 +79,10 @@ impl World {
         };
         world.choose_sync(random);
         world.message_us = random.pick(&[0, 0, 0, 200]);
-        world.older_peer = random.chance(20).then(|| random.pick(&[4, 8, 9]));
+        // These draws choose nothing. Without them, the seeds that tests name would give other worlds.
+        if random.chance(20) {
+            random.pick(&[(); 3]);
+        }
         world.choose_topology(random);
         world.freezes = random.chance(25).then(|| Freezes {
             first_node: 0,

@@ -49,8 +49,6 @@ pub struct World {
     pub slow_hardware: Hardware,
     /// The time that a node needs for each message.
     pub message_us: u64,
-    /// The older version of the peer protocol that the last node speaks.
-    pub older_peer: Option<u32>,
     /// Each node crashes after a random number of disk operations below this. `None`: never.
     pub crash_every: Option<u64>,
     /// Percentage of crashes in which the node loses all data but its key.
@@ -157,7 +155,6 @@ impl World {
             slow_nodes: 0,
             slow_hardware: Hardware::default(),
             message_us: 0,
-            older_peer: None,
             crash_every: None,
             wipe_percent: 0,
             blocks_kept: None,

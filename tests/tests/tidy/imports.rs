@@ -23,7 +23,7 @@ const ORDERS: [(&str, &str); 10] = [
     ),
     (
         "p2p/src",
-        "handle > task > behaviour > {commands, event, incoming_limiter} > direct > {config, gossip, handshake_limiter, messages}",
+        "handle > task > behaviour > {commands, event, incoming_limiter} > {direct, gossip} > {config, delivery, handshake_limiter, messages}",
     ),
     (
         "node/src",
@@ -31,7 +31,7 @@ const ORDERS: [(&str, &str); 10] = [
     ),
     (
         "node/network/src",
-        "inputs > {downloads, legacy, relay} > io > status > {fetcher, router, uplink} > peers > link > greeting > packet > feed",
+        "inputs > {downloads, relay} > io > status > {fetcher, router, uplink} > peers > link > greeting > packet > feed",
     ),
     (
         "node/sync/src",

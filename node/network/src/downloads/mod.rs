@@ -1,7 +1,7 @@
 //! Tracks the data that this node lacks, builds the requests for it, and judges the answers.
 //!
 //! The replica gets only what was requested. The transactions of a proposed block are requested
-//! only when gossip is no longer likely to bring them, because a second copy would add load.
+//! only when envelopes are no longer likely to bring them, because a second copy would add load.
 
 use crate::{
     fetcher::{FetchAction, FetchPolicy, Fetcher, OpenRequest, RequestId},
@@ -21,7 +21,7 @@ const BLOCKS_MAX: u32 = 64;
 const BLOCKS_TO_TRY: u32 = 8;
 /// The longest wait for envelopes that are being verified: a quarter of the wait for a proposal.
 const ENVELOPES_WAIT_MAX: Duration = Duration::from_millis(125);
-/// How long a backlog of gossip is awaited while the round depends on this node's vote.
+/// How long a backlog of envelopes is awaited while the round depends on this node's vote.
 const BACKLOG_WAIT: Duration = Duration::from_millis(300);
 /// The same once a quorum has voted.
 const BACKLOG_WAIT_AFTER_QUORUM: Duration = Duration::from_millis(900);
@@ -66,7 +66,7 @@ pub struct Downloads {
     /// All that is still missing. The replica and the callers bound their number.
     wanted: BTreeMap<FetchKey, Wanted>,
     requested: BTreeMap<RequestId, Wanted>,
-    /// Since when a backlog of gossip is expected to bring the transactions.
+    /// Since when a backlog of envelopes is expected to bring the transactions.
     awaits_backlog: BTreeMap<FetchKey, Duration>,
 }
 
@@ -90,7 +90,7 @@ impl Downloads {
         self.retain_proposed(&Vec::from_iter(all.iter().map(FetchKey::of)));
         for missing in all {
             let key = FetchKey::of(&missing);
-            let policy = if missing.is_gossip_delayed {
+            let policy = if missing.are_envelopes_delayed {
                 FetchPolicy::PROPOSED_ON_BUSY_LINK
             } else {
                 FetchPolicy::PROPOSED
@@ -107,7 +107,7 @@ impl Downloads {
                 MissingPart::Bodies(ids) => Wanted::Bodies(ids),
             };
             if self.wanted.insert(key, wanted).is_none() && matches!(key, FetchKey::Bodies(_)) {
-                if missing.is_gossip_delayed {
+                if missing.are_envelopes_delayed {
                     self.awaits_backlog.insert(key, now);
                 } else {
                     self.fetcher.start_at(key, now + ENVELOPES_WAIT_MAX);

@@ -27,7 +27,7 @@ fn want_blocks(downloads: &mut Downloads) {
 
 #[test]
 fn transactions_that_are_on_their_way_are_requested_neither_alone_nor_in_their_block() {
-    for (is_gossip_delayed, has_quorum_support, wait) in [
+    for (are_envelopes_delayed, has_quorum_support, wait) in [
         (false, false, ENVELOPES_WAIT_MAX),
         (true, false, BACKLOG_WAIT),
         (true, true, BACKLOG_WAIT_AFTER_QUORUM),
@@ -38,7 +38,7 @@ fn transactions_that_are_on_their_way_are_requested_neither_alone_nor_in_their_b
             part: MissingPart::Bodies(vec![TxId([7; 32])]),
             holders: vec![peer()],
             has_quorum_support,
-            is_gossip_delayed,
+            are_envelopes_delayed,
         };
         downloads.want_proposed(vec![missing], Duration::ZERO, &mut Vec::new());
         want_blocks(&mut downloads);

@@ -65,8 +65,6 @@ pub enum Transmission {
         number: u64,
         envelope: Arc<[u8]>,
         range: Range<usize>,
-        /// Whether another node has sealed the envelope.
-        is_relayed: bool,
     },
     /// The peer acknowledges this number when it arrives.
     Probe(u64),

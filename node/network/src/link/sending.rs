@@ -157,7 +157,7 @@ impl PacedLink {
             if range.end == envelope.bytes.len() {
                 self.requested.pop_front();
             }
-            let piece = self.piece(&envelope, range, false);
+            let piece = self.piece(&envelope, range);
             context.out.push((receiver.key, piece));
             return true;
         }
@@ -176,7 +176,7 @@ impl PacedLink {
                 if is_early || !self.admit_and_count(range.len() as u64, context) {
                     return false;
                 }
-                self.piece(envelope, range, !is_own)
+                self.piece(envelope, range)
             }
             LogItem::Block { packet, .. } => {
                 if !self.admit_and_count(entry.end - entry.start, context) {
@@ -203,18 +203,12 @@ impl PacedLink {
         }
     }
 
-    fn piece(
-        &mut self,
-        envelope: &SealedEnvelope,
-        range: Range<usize>,
-        is_relayed: bool,
-    ) -> Transmission {
+    fn piece(&mut self, envelope: &SealedEnvelope, range: Range<usize>) -> Transmission {
         self.partial = (range.end < envelope.bytes.len()).then_some((envelope.number, range.end));
         Transmission::Piece {
             number: envelope.number,
             envelope: Arc::clone(&envelope.bytes),
             range,
-            is_relayed,
         }
     }
 

@@ -27,14 +27,11 @@ const DEPARTED_MAX: usize = 1024;
 pub struct PeerLink {
     pub key: PublicKey,
     pub is_configured: bool,
-    /// The number of its direct stream, higher for a newer one. `None` if only gossip reaches it.
+    /// The number of its direct stream, higher for a newer one. `None` for a peer that only
+    /// sends and answers requests, such as a joining node or a follower of spaces.
     pub stream: Option<u64>,
     /// Its last greeting. `None` until it has said something.
     pub needs: Option<Arc<Needs>>,
-    /// The version of the peer protocol. `None` until the peer has said which ones it speaks.
-    pub protocol: Option<u32>,
-    /// False for a peer that only sends and answers requests.
-    pub receives_gossip: bool,
 }
 
 #[derive(Debug)]
@@ -65,18 +62,23 @@ impl Peers {
     }
 
     /// Replaces the connected peers. A peer with a new stream starts over, except for what speaks against it.
-    pub fn replace(&mut self, links: Vec<PeerLink>) {
+    /// Returns the peers that need something else than before.
+    pub fn replace(&mut self, links: Vec<PeerLink>) -> Vec<Address> {
         let mut before = std::mem::take(&mut self.by_address);
+        let mut changed = Vec::new();
         for link in links {
             let address = link.key.address();
-            let is_same = |known: &Peer| {
-                (known.link.stream, known.link.receives_gossip)
-                    == (link.stream, link.receives_gossip)
-            };
             let peer = match before.remove(&address) {
-                Some(known) if is_same(&known) => Peer { link, ..known },
+                Some(mut known) if known.link.stream == link.stream => {
+                    if known.link.needs != link.needs {
+                        known.feeds.has_current_offers = false;
+                        changed.push(address);
+                    }
+                    Peer { link, ..known }
+                }
                 known => {
-                    self.streams_opened += u64::from(link.receives_gossip);
+                    self.streams_opened += u64::from(link.stream.is_some());
+                    changed.extend(link.needs.is_some().then_some(address));
                     let mut peer = Peer::new(link, self.is_validator(&address), known);
                     if let Some(doubts) = self.departed.remove(&address) {
                         (peer.reputation, peer.liveness.suspected_at) = doubts;
@@ -93,6 +95,7 @@ impl Peers {
             self.departed
                 .insert(address, (peer.reputation, peer.liveness.suspected_at));
         }
+        changed
     }
 
     /// Returns whether they have changed.
@@ -152,24 +155,24 @@ impl Peers {
         self.by_address.values_mut()
     }
 
-    /// The peers that get consensus messages and feeds. The others only send and answer requests.
+    /// The peers that get consensus messages and feeds.
     pub fn listeners(&self) -> impl Iterator<Item = &Peer> + Clone {
-        self.all().filter(|peer| peer.link.receives_gossip)
+        self.all().filter(|peer| peer.is_listener())
     }
 
     pub fn listeners_mut(&mut self) -> impl Iterator<Item = &mut Peer> {
-        self.all_mut().filter(|peer| peer.link.receives_gossip)
+        self.all_mut().filter(|peer| peer.is_listener())
     }
 
     pub fn listener(&self, address: &Address) -> Option<&Peer> {
         self.by_address
             .get(address)
-            .filter(|peer| peer.link.receives_gossip)
+            .filter(|peer| peer.is_listener())
     }
 
     pub fn listener_mut(&mut self, address: &Address) -> Option<&mut Peer> {
         self.by_address
             .get_mut(address)
-            .filter(|peer| peer.link.receives_gossip)
+            .filter(|peer| peer.is_listener())
     }
 }

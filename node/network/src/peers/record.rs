@@ -10,7 +10,6 @@ use ledger::{hash::Address, units::Height, validators::ValidatorSet};
 use replica::PeerHead;
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
     time::Duration,
 };
 
@@ -19,10 +18,6 @@ pub struct Peer {
     pub link: PeerLink,
     pub address: Address,
     pub is_validator: bool,
-    /// Its greeting, completed with what an earlier release cannot say.
-    pub needs: Option<Arc<Needs>>,
-    /// Otherwise it sends what it has without being asked, and without pacing.
-    pub takes_subscriptions: bool,
     pub(super) liveness: Liveness,
     pub votes: VoteRecord,
     pub feeds: FeedRecord,
@@ -89,8 +84,6 @@ impl Peer {
             address: link.key.address(),
             link,
             is_validator,
-            needs: None,
-            takes_subscriptions: true,
             liveness: Liveness::default(),
             votes: VoteRecord::default(),
             feeds: FeedRecord::default(),
@@ -118,19 +111,25 @@ impl Peer {
         ShortId::of(&self.address)
     }
 
+    /// Whether it has a direct stream.
+    pub const fn is_listener(&self) -> bool {
+        self.link.stream.is_some()
+    }
+
     pub fn subscriptions(&self) -> impl Iterator<Item = (&FeedId, &FeedSubscription)> {
-        self.needs
+        self.link
+            .needs
             .iter()
             .flat_map(|needs| &needs.feeds.subscriptions)
     }
 
     pub fn offer(&self, feed: &FeedId) -> Option<&FeedOffer> {
-        self.needs.as_ref()?.feeds.offers.get(feed)
+        self.link.needs.as_ref()?.feeds.offers.get(feed)
     }
 
     /// Whether it has said that it is not connected to the validator of a feed.
     pub fn lacks(&self, feed: &FeedId) -> bool {
-        match (feed, &self.needs) {
+        match (feed, &self.link.needs) {
             (FeedId::Envelopes(origin), Some(needs)) => needs.unreached.contains(origin),
             _ => false,
         }
@@ -138,7 +137,8 @@ impl Peer {
 
     /// Whether it has said that it is connected to a quorum.
     pub fn reaches_quorum(&self, validators: &ValidatorSet) -> bool {
-        self.needs
+        self.link
+            .needs
             .iter()
             .any(|needs| needs.reaches_quorum(validators))
     }

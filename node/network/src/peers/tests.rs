@@ -6,15 +6,13 @@ use std::time::Duration;
 
 const MS: Duration = Duration::from_millis(1);
 
-/// A peer of this release.
+/// A peer with a direct stream.
 pub fn link(number: u8) -> PeerLink {
     PeerLink {
         key: key(number).public_key(),
         is_configured: false,
         stream: Some(1),
         needs: None,
-        protocol: Some(crate::RELAYING_VERSION),
-        receives_gossip: true,
     }
 }
 

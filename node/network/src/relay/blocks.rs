@@ -181,7 +181,7 @@ impl Relay {
         };
         let from_source = |mut missing: MissingData| {
             missing.holders.insert(0, next.from);
-            missing.is_gossip_delayed = false;
+            missing.are_envelopes_delayed = false;
             missing
         };
         let missing = missing.into_iter().map(from_source).collect();

@@ -17,8 +17,6 @@ pub(super) enum SourceKind {
     FullFollower,
     Origin,
     OtherValidator,
-    /// A peer that takes no subscriptions.
-    Unpaced,
 }
 
 impl SourceKind {
@@ -80,7 +78,7 @@ impl Relay {
         for validator in validators.filter(|one| one.address != peers.own) {
             let feed = FeedId::Envelopes(validator.address);
             let origin = peers.listener(&validator.address);
-            let Some(origin) = origin.filter(|peer| votes || !peer.takes_subscriptions) else {
+            let Some(origin) = origin.filter(|_| votes) else {
                 feeds.push(feed);
                 continue;
             };
@@ -204,13 +202,12 @@ impl<'a> SourceChoice<'a> {
             FeedId::Blocks => peer.is_validator,
             FeedId::Envelopes(origin) => origin == peer.address,
         };
-        let (kind, via, root) = if is_origin && peer.takes_subscriptions {
+        let (kind, via, root) = if is_origin {
             (SourceKind::Origin, &[][..], self.own)
         } else {
             let offer = peer.offer(&self.feed)?;
             let (_, via) = offer.path.split_last()?;
             match (peer.is_validator, offer.is_full) {
-                _ if !peer.takes_subscriptions => (SourceKind::Unpaced, via, self.own),
                 (true, _) => (SourceKind::OtherValidator, via, self.own),
                 (false, true) => (SourceKind::FullFollower, via, offer.root),
                 (false, false) => (SourceKind::Follower, via, offer.root),
@@ -234,8 +231,7 @@ impl<'a> SourceChoice<'a> {
         if new.standing != old.standing {
             new.standing < old.standing
         } else if self.is_for_validator {
-            let cost = |one: &Candidate<'_>| (one.kind == SourceKind::Unpaced, one.via.len());
-            cost(new) < cost(old)
+            new.via.len() < old.via.len()
         } else if new.kind.is_follower() && !old.kind.is_follower() {
             // Two roots must not join each other at once.
             new.root.rank(self.feed, None) < self.own.rank(self.feed, None)
@@ -246,10 +242,10 @@ impl<'a> SourceChoice<'a> {
     }
 
     fn order(&self, one: &Candidate<'_>) -> impl Ord + use<> {
-        let kind = match one.kind {
-            SourceKind::Unpaced => SourceKind::Unpaced,
-            _ if self.is_for_validator => SourceKind::Origin,
-            kind => kind,
+        let kind = if self.is_for_validator {
+            SourceKind::Origin
+        } else {
+            one.kind
         };
         // Ignore the path's length here. Otherwise every node without a slot would pick the same
         // peer near the root.

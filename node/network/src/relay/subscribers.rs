@@ -109,9 +109,7 @@ impl Relay {
             };
             let priority = if !is_for_follower {
                 LinkPriority::Validator
-            } else if !peer.takes_subscriptions
-                || votes && feed != own_feed && feed != FeedId::Blocks
-            {
+            } else if votes && feed != own_feed && feed != FeedId::Blocks {
                 LinkPriority::Spare
             } else if has_slot.insert(feed) || !votes && !is_full {
                 LinkPriority::Slot

@@ -5,7 +5,6 @@ use super::*;
 use crate::{
     Fetched, Needs, PeerLink,
     feed::{FeedPosition, FeedPurpose, PATH_NODES_MAX},
-    legacy::complete_greetings,
     link::LinkPriority,
     packet::DecidedBlock,
     peers::tests::{link, table},
@@ -67,7 +66,6 @@ impl Relays {
             for (node, relay) in &mut self.relays {
                 let table = self.tables.get_mut(node).unwrap();
                 table.replace(self.links[node].values().cloned().collect());
-                complete_greetings(table);
                 relay.wake();
                 relay.update(table, self.now).unwrap();
                 // All peers acknowledge probes.
@@ -237,7 +235,6 @@ fn an_unknown_relay_sets_the_pace_only_if_no_known_one_wants_the_feed() {
         let now = relays.now;
         let (sentry, peers) = relays.node(5);
         peers.replace(links.into_values().collect());
-        complete_greetings(peers);
         for peer in peers.all_mut() {
             peer.votes.served = [key(1).address()].into();
         }

@@ -18,7 +18,11 @@ impl Relay {
             return;
         }
         let order = |peer: &&Peer| {
-            let offers = peer.needs.iter().flat_map(|one| one.feeds.offers.values());
+            let offers = peer
+                .link
+                .needs
+                .iter()
+                .flat_map(|one| one.feeds.offers.values());
             let sources = self
                 .sources
                 .values()
@@ -71,7 +75,7 @@ pub fn forwarding(peers: &Peers, from: &PublicKey, id: &EnvelopeId) -> Forwardin
     let Some(validators) = peers.validators() else {
         return Forwarding::Keep;
     };
-    let needs = peers.get(from).and_then(|peer| peer.needs.as_ref());
+    let needs = peers.get(from).and_then(|peer| peer.link.needs.as_ref());
     let Some(needs) = needs.filter(|needs| needs.reaches_quorum(validators)) else {
         return Forwarding::Adopt;
     };

@@ -1,8 +1,6 @@
 //! The verified messages of one height that a router keeps, to send them again.
 
-use crate::packet::{
-    BITMAPS_MAX, HeldSummary, PROPOSALS_MAX, Packet, SETS_MAX, SetSubject, UNKNOWN_ROUND,
-};
+use crate::packet::{BITMAPS_MAX, HeldSummary, PROPOSALS_MAX, Packet, SETS_MAX, SetSubject};
 use ledger::{
     certificate::{Certificate, Vote},
     hash::{Address, BlockHash},
@@ -58,18 +56,6 @@ impl HeldMessage {
         }
     }
 
-    /// Whether it is the first proposal of a block that the summary names without a round. A node
-    /// that has a block may still lack the proposal that repeats it in a later round.
-    fn first_proposes(&self, summary: &HeldSummary) -> bool {
-        let Packet::Message(Message::Proposal(signed, _)) = &*self.packet else {
-            return false;
-        };
-        signed.proposal.proof_of_lock.is_none()
-            && summary
-                .proposals
-                .contains(&(UNKNOWN_ROUND, signed.proposal.block))
-    }
-
     pub fn proposed(&self) -> Option<(Round, BlockHash)> {
         match &*self.packet {
             Packet::Message(Message::Proposal(signed, _)) => {
@@ -98,7 +84,6 @@ impl HeldMessage {
             Some(bits.get(index / 8)? & (1 << (index % 8)) != 0)
         };
         self.vote().and_then(has_vote) == Some(true)
-            || self.first_proposes(summary)
             || self
                 .proposed()
                 .is_some_and(|one| summary.proposals.contains(&one))

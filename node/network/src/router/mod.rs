@@ -253,7 +253,7 @@ impl Router {
     /// a relay. So a hundred validators that are still connecting do not all send to each other.
     pub fn peers_without(&self, peers: &Peers, validator: &Address) -> Vec<PublicKey> {
         let lacks_it = |peer: &&Peer| {
-            let Some(needs) = &peer.needs else {
+            let Some(needs) = &peer.link.needs else {
                 return peer.address != *validator;
             };
             needs.unreached.contains(validator)
@@ -408,12 +408,11 @@ impl Router {
         }
     }
 
-    /// Like [`Self::send`], but only a few of the validators get the messages, in turn. Validators
-    /// of earlier releases do not pass them on, so all of those get them.
+    /// Like [`Self::send`], but only a few of the validators get the messages, in turn.
     fn fan_out(&mut self, peers: &Peers, messages: &[HeldMessage], is_for: impl Fn(&Peer) -> bool) {
-        let validators = peers.all().filter(|peer| {
-            is_for(peer) && peer.takes_subscriptions && self.validators.contains(&peer.address)
-        });
+        let validators = peers
+            .all()
+            .filter(|peer| is_for(peer) && self.validators.contains(&peer.address));
         let mut validators = Vec::from_iter(validators);
         self.fan_out_turn = self.fan_out_turn.wrapping_add(FAN_OUT);
         let first = self.fan_out_turn % validators.len().max(1);

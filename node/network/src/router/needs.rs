@@ -42,7 +42,11 @@ pub(super) fn serve(peers: &mut Peers, validators: &BTreeSet<Address>, turn: usi
     let slots = STRANGERS_MAX / if peers.reaches_quorum() { 4 } else { 1 };
     let mut strangers = Vec::new();
     for peer in peers.listeners_mut() {
-        let asked = peer.needs.iter().flat_map(|needs| needs.signers.keys());
+        let asked = peer
+            .link
+            .needs
+            .iter()
+            .flat_map(|needs| needs.signers.keys());
         peer.votes.served = asked.filter(|a| validators.contains(a)).copied().collect();
         let is_known = validators.contains(&peer.address) || peer.link.is_configured;
         if !is_known && !peer.votes.served.is_empty() {
@@ -77,7 +81,7 @@ pub(super) fn helpers<'p>(
     validators: &BTreeSet<Address>,
     turn: usize,
 ) -> Vec<&'p Peer> {
-    let direct = peers.listeners().filter(|peer| peer.link.stream.is_some());
+    let direct = peers.listeners();
     let is_chosen = |peer: &&Peer| validators.contains(&peer.address) && !peer.is_silent();
     let chosen = Vec::from_iter(direct.clone().filter(is_chosen));
     if chosen.len() < PEERS_ASKED {
@@ -99,7 +103,7 @@ pub(super) fn wanted(peers: &Peers, validators: &BTreeSet<Address>) -> BTreeMap<
         wanted.extend(validators.iter().map(|signer| (*signer, 0)));
     } else {
         for peer in peers.listeners() {
-            let asked = peer.needs.iter().flat_map(|needs| &needs.signers);
+            let asked = peer.link.needs.iter().flat_map(|needs| &needs.signers);
             let asked =
                 asked.filter(|(a, relays)| peer.votes.served.contains(a) && **relays < RELAYS_MAX);
             for (signer, relays) in asked {
@@ -132,6 +136,7 @@ fn relays_of(
     let reaches = |peer: &&&Peer| {
         !peer.is_silent()
             && peer
+                .link
                 .needs
                 .iter()
                 .any(|needs| !needs.unreached.contains(signer))

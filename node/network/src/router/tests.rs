@@ -89,8 +89,6 @@ struct Routers {
     effects: VecDeque<(u8, NetworkEffect)>,
     /// Each copy that has arrived at a node.
     arrived: Vec<(u8, Message)>,
-    /// Each message that a node has published, and to how many peers.
-    gossiped: Vec<(u8, Message, usize)>,
     greetings: usize,
     now: Duration,
 }
@@ -107,12 +105,8 @@ impl Routers {
     }
 
     fn connect(&mut self, a: u8, b: u8) {
-        self.connect_with(a, b, crate::RELAYING_VERSION);
-    }
-
-    fn connect_with(&mut self, a: u8, b: u8, protocol: u32) {
-        self.add_link(a, b, protocol);
-        self.add_link(b, a, protocol);
+        self.add_link(a, b);
+        self.add_link(b, a);
         self.finish_greetings();
     }
 
@@ -127,7 +121,7 @@ impl Routers {
         }
     }
 
-    fn add_link(&mut self, node: u8, peer: u8, protocol: u32) {
+    fn add_link(&mut self, node: u8, peer: u8) {
         if let std::collections::btree_map::Entry::Vacant(entry) = self.cores.entry(node) {
             entry.insert(NetworkCore::new(key(node), ChainId([1; 32])));
             let begin = NetworkInput::Begin {
@@ -140,8 +134,7 @@ impl Routers {
         let number = self.links.values().map(Vec::len).sum::<usize>() as u64;
         let links = self.links.entry(node).or_default();
         links.push(PeerLink {
-            stream: (protocol >= 6).then_some(number),
-            protocol: Some(protocol),
+            stream: Some(number),
             ..link(peer)
         });
         self.step(node, NetworkInput::Peers(self.links[&node].clone()));
@@ -200,9 +193,6 @@ impl Routers {
                 NetworkEffect::Transmit(to, Transmission::Probe(probe)) => {
                     self.step(from, NetworkInput::Acknowledged { from: to, probe });
                 }
-                NetworkEffect::PublishMessage(to, message) => {
-                    self.gossiped.push((from, *message, to.len()))
-                }
                 _ => {}
             }
         }
@@ -253,7 +243,6 @@ fn a_vote_reaches_each_validator_once_and_nobody_else() {
     routers.connect(2, 5);
     routers.broadcast(1, &vote(1, None));
     assert_eq!(routers.receivers(&vote(1, None)), [2, 3, 4]);
-    assert_eq!(routers.gossiped, []);
 }
 
 #[test]
@@ -307,20 +296,6 @@ fn a_new_link_gets_what_was_sent_before() {
 }
 
 #[test]
-fn among_earlier_releases_a_follower_gets_each_block_as_messages() {
-    let mut routers = Routers::all_validators();
-    (1..=4).for_each(|validator| routers.connect_with(validator, 5, 8));
-    routers.connect_with(5, 6, 8);
-    routers.broadcast(1, &proposal());
-    (1..=5).for_each(|node| routers.commit(node));
-    assert_eq!(routers.receivers(&proposal()), [2, 3, 4, 5, 6]);
-    let Some((6, Message::RoundEnded(votes))) = routers.arrived.last() else {
-        panic!("the certificate did not arrive");
-    };
-    assert_eq!((votes.0.len(), votes.common_block()), (3, Some(BLOCK)));
-}
-
-#[test]
 fn a_stuck_validator_gets_the_votes_and_the_block_that_it_was_denied() {
     let mut routers = Routers::all_validators();
     routers.whisper(1, 2, &vote(1, None));
@@ -352,21 +327,16 @@ fn a_proposal_is_not_sent_again_while_it_may_still_wait_on_a_link() {
 
 #[test]
 fn a_stuck_validator_gets_a_block_that_it_has_when_it_is_proposed_again() {
-    for protocol in [9, 10] {
-        let mut routers = Routers::default();
-        for (a, b) in [(1, 2), (1, 3), (1, 4), (2, 3), (2, 4), (3, 4)] {
-            routers.connect_with(a, b, protocol);
-        }
-        let mut again = proposal();
-        if let Message::Proposal(SignedProposal { proposal, .. }, _) = &mut again {
-            (proposal.round, proposal.proof_of_lock) = (Round(4), Some(Round(0)));
-        }
-        routers.broadcast(1, &proposal());
-        routers.whisper(1, 2, &again);
-        (0..3).for_each(|_| routers.wait(STUCK_PAUSE_MAX));
-        assert!(routers.receivers(&again).contains(&3));
-        assert_eq!(routers.receivers(&proposal()), [2, 3, 4]);
+    let mut routers = Routers::all_validators();
+    let mut again = proposal();
+    if let Message::Proposal(SignedProposal { proposal, .. }, _) = &mut again {
+        (proposal.round, proposal.proof_of_lock) = (Round(4), Some(Round(0)));
     }
+    routers.broadcast(1, &proposal());
+    routers.whisper(1, 2, &again);
+    (0..3).for_each(|_| routers.wait(STUCK_PAUSE_MAX));
+    assert!(routers.receivers(&again).contains(&3));
+    assert_eq!(routers.receivers(&proposal()), [2, 3, 4]);
 }
 
 #[test]
@@ -389,18 +359,6 @@ fn a_second_vote_becomes_known_although_it_delays_nothing() {
 }
 
 #[test]
-fn only_the_node_beside_an_older_peer_gossips() {
-    let mut routers = Routers::new(&[(1, 5), (2, 5)]);
-    routers.add_link(5, 3, 4);
-    routers.finish_greetings();
-    routers.broadcast(1, &vote(1, None));
-    assert_eq!(routers.gossiped, [(5, vote(1, None), 1)]);
-    routers.whisper(3, 5, &vote(3, None));
-    assert_eq!(routers.receivers(&vote(3, None)), [1, 2, 5]);
-    assert_eq!(routers.gossiped.len(), 1);
-}
-
-#[test]
 fn strangers_get_votes_only_while_they_are_few_and_not_again_at_once() {
     let mut routers = Routers::new(&[(1, 2)]);
     let greedy = Needs {
@@ -418,9 +376,10 @@ fn strangers_get_votes_only_while_they_are_few_and_not_again_at_once() {
     assert_eq!([2, 10, 17].map(|node| copies(&routers, node)), [1; 3]);
     routers.connect(1, 18);
     routers.ask(18, 1, &greedy);
-    let height = Height(1);
-    let blocks = Vec::new();
-    let stuck = Packet::Stuck { height, blocks };
+    let stuck = Packet::Holds(crate::HeldSummary {
+        height: Height(1),
+        ..Default::default()
+    });
     for stranger in [10, 10, 10, 18] {
         routers.deliver(stranger, 1, &stuck);
     }
@@ -435,16 +394,6 @@ fn strangers_get_votes_only_while_they_are_few_and_not_again_at_once() {
         routers.settle();
     }
     assert!(copies(&routers, 18) > 0);
-    assert_eq!(routers.gossiped, []);
-}
-
-#[test]
-fn an_older_peer_gets_what_was_sent_before_it_was_listed() {
-    let mut routers = Routers::new(&[(1, 2)]);
-    routers.broadcast(1, &vote(1, None));
-    routers.add_link(1, 3, 4);
-    routers.finish_greetings();
-    assert_eq!(routers.gossiped, [(1, vote(1, None), 1)]);
 }
 
 #[test]
@@ -452,24 +401,14 @@ fn a_validator_that_is_still_dialling_asks_for_no_votes_and_recruits_no_relays()
     let mut routers = Routers::default();
     let mut greetings = Vec::new();
     for (a, b) in [(1, 2), (1, 3), (1, 4), (2, 3), (2, 4), (3, 4)] {
-        routers.add_link(a, b, crate::RELAYING_VERSION);
-        routers.add_link(b, a, crate::RELAYING_VERSION);
+        routers.add_link(a, b);
+        routers.add_link(b, a);
         routers.wait(GREETING_PAUSE);
         greetings.push(routers.greetings);
     }
     routers.finish_greetings();
     assert_eq!(greetings, [0, 0, 3, 3, 6, 12]);
     assert_eq!(routers.greetings, 4 * 3);
-}
-
-#[test]
-fn a_crowd_of_older_peers_changes_nothing_for_the_validators() {
-    let mut routers = Routers::all_validators();
-    (10..40).for_each(|stranger| routers.add_link(1, stranger, 4));
-    routers.wait(STUCK_PAUSE_MAX);
-    routers.broadcast(1, &proposal());
-    assert_eq!(routers.receivers(&proposal()), [2, 3, 4]);
-    assert_eq!(routers.gossiped, [(1, proposal(), 2)]);
 }
 
 #[test]

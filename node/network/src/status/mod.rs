@@ -3,7 +3,8 @@
 //! A full status contains a certificate, so its cost grows with the number of validators. Each peer
 //! is asked once when it connects. After that, a node that keeps up with the chain relies on the
 //! small [`Heartbeat`]s, and asks only a peer that claims to be ahead or to have new evidence. A
-//! node that is behind or stalled asks a few peers each second, in turn.
+//! node that is behind or stalled asks a few peers each second, in turn. A peer without a direct
+//! stream sends no heartbeats, and is asked in their place.
 //!
 //! # Trust
 //! A heartbeat proves nothing, and a false one causes at most one request. Validators have a share
@@ -24,7 +25,7 @@ use std::{sync::Arc, time::Duration};
 /// The length of a tick.
 pub const STATUS_EVERY: Duration = Duration::from_secs(1);
 /// The ticks between two heartbeats. A report of absences is valid for four seconds.
-pub const HEARTBEAT_TICKS: u64 = 5;
+const HEARTBEAT_TICKS: u64 = 5;
 const REPORT_TICKS: u64 = 2;
 /// With many peers the pause grows, so that about this many validators and as many other peers get
 /// a heartbeat in each tick.
@@ -64,7 +65,7 @@ pub struct StatusesDue {
 
 #[derive(Debug, Default)]
 pub struct StatusExchange {
-    pub tick: u64,
+    tick: u64,
     own: Heartbeat,
     advanced_at: u64,
 }
@@ -87,7 +88,7 @@ pub fn record_heartbeat(peer: &mut Peer, heartbeat: &Heartbeat) {
 
 impl OwnStatus {
     /// The table of peers knows the validators only once the replica runs.
-    pub(crate) fn is_validator(&self, peer: &Peer) -> bool {
+    fn is_validator(&self, peer: &Peer) -> bool {
         self.validators.get(&peer.address).is_some()
     }
 }
@@ -111,6 +112,7 @@ impl StatusExchange {
     }
 
     pub fn tick(&mut self, peers: &mut Peers, own: &OwnStatus) -> StatusesDue {
+        let urgent = self.replace_heartbeats(peers, own);
         self.tick += 1;
         let before = std::mem::replace(&mut self.own, own.heartbeat.clone());
         if self.own.height != before.height {
@@ -118,8 +120,23 @@ impl StatusExchange {
         }
         StatusesDue {
             heartbeats: self.heartbeats(peers, own, &before),
-            requests: self.requests(peers, own),
+            requests: [self.requests(peers, own), urgent].concat(),
         }
+    }
+
+    /// Gives the peers without a stream a turn whenever a heartbeat would be due. Returns those that
+    /// must be asked at once, because only their answers say who is absent.
+    fn replace_heartbeats(&self, peers: &mut Peers, own: &OwnStatus) -> Vec<PublicKey> {
+        let mut urgent = Vec::new();
+        for peer in peers.all_mut().filter(|peer| !peer.is_listener()) {
+            let asked_at = peer.status.asked_at;
+            if own.heartbeat.wants_absence && own.is_validator(peer) {
+                urgent.push(peer.link.key);
+            } else if asked_at.is_some_and(|at| self.tick >= at + HEARTBEAT_TICKS) {
+                peer.status.claimed = Height(u64::MAX);
+            }
+        }
+        urgent
     }
 
     fn heartbeats(&self, peers: &mut Peers, status: &OwnStatus, before: &Heartbeat) -> Vec<Route> {
@@ -132,7 +149,7 @@ impl StatusExchange {
             .count();
         let mut with_report = Vec::new();
         let mut without_report = Vec::new();
-        for peer in peers.all_mut() {
+        for peer in peers.listeners_mut() {
             let group = if status.is_validator(peer) {
                 status.validators.len()
             } else {

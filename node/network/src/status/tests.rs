@@ -1,7 +1,7 @@
 //! How many certificates a node requests.
 
 use super::*;
-use crate::{legacy::poll_statuses, peers::tests::link};
+use crate::peers::tests::link;
 use ledger::{
     hash::BlockHash,
     test_chain::{key, keys, validator_set},
@@ -17,10 +17,10 @@ struct Connected {
 
 impl Connected {
     /// The first peers are the validators.
-    fn new(own: u8, validators: u8, protocol: u32) -> Self {
+    fn new(own: u8, validators: u8, stream: Option<u64>) -> Self {
         let mut peers = Peers::new(key(own).address());
         let links = (0..100).map(|number| crate::PeerLink {
-            protocol: Some(protocol),
+            stream,
             ..link(number)
         });
         peers.replace(links.collect());
@@ -58,14 +58,13 @@ impl Connected {
     /// The peers that are asked in a tick at this height.
     fn asked(&mut self, height: u64) -> Vec<PublicKey> {
         self.own.heartbeat.height = Height(height);
-        poll_statuses(&mut self.peers, &self.own, self.exchange.tick);
         self.exchange.tick(&mut self.peers, &self.own).requests
     }
 }
 
 #[test]
 fn a_node_that_keeps_up_asks_only_a_peer_with_news_and_only_once() {
-    let node = &mut Connected::new(0, 96, 10);
+    let node = &mut Connected::new(0, 96, Some(1));
     assert!((1..30).all(|height| node.asked(height).is_empty()));
     for (peer, height, evidence) in [(5, 31, 0), (6, 99, 0), (97, 30, 1)] {
         let heartbeat = Heartbeat {
@@ -86,7 +85,7 @@ fn a_node_that_keeps_up_asks_only_a_peer_with_news_and_only_once() {
 
 #[test]
 fn a_stalled_node_asks_a_few_peers_in_turn() {
-    let node = &mut Connected::new(0, 96, 10);
+    let node = &mut Connected::new(0, 96, Some(1));
     let asked = Vec::from_iter((0..50).flat_map(|_| node.asked(1)));
     let validators = asked
         .iter()
@@ -96,8 +95,8 @@ fn a_stalled_node_asks_a_few_peers_in_turn() {
 }
 
 #[test]
-fn peers_of_earlier_releases_are_all_polled() {
-    let node = &mut Connected::new(0, 96, 9);
+fn peers_without_a_stream_are_all_polled() {
+    let node = &mut Connected::new(0, 96, None);
     let all = BTreeSet::from_iter((1..110).flat_map(|height| node.asked(height)));
     assert_eq!(all.len(), 100);
 }
@@ -105,7 +104,7 @@ fn peers_of_earlier_releases_are_all_polled() {
 #[test]
 fn a_follower_among_followers_rarely_polls_a_validator() {
     let polls = |own| {
-        let mut node = Connected::new(own, 4, 10);
+        let mut node = Connected::new(own, 4, Some(1));
         node.own.is_behind = true;
         let requests = (0..2 * SPARED_TICKS).flat_map(|_| node.asked(0));
         requests.filter(|peer| *peer == link(0).key).count() as u64

@@ -31,14 +31,13 @@ pub use pace::{is_saturated, saturated_links};
 
 use crate::{
     feed::{FeedId, FeedPosition},
-    greeting::Needs,
     link::{FeedLog, LinkPriority, LogItem, Receiver, SealedEnvelope, SendContext, Transmission},
     packet::{DecidedBlock, Packet},
     peers::{Peer, Peers},
 };
 use ledger::{
     hash::{Address, ChainId},
-    keys::{PublicKey, SecretKey, Signature},
+    keys::{PublicKey, SecretKey},
     transaction::VerifiedTransaction,
     units::Height,
 };
@@ -55,24 +54,12 @@ const ALL_LOGS_BYTES_MAX: u64 = 64 << 20;
 /// There can be hundreds of relayed feeds, so they are not trimmed at each step.
 const TRIM_EVERY: Duration = Duration::from_millis(100);
 
-/// An envelope that this node has just sealed.
-#[derive(Debug)]
-pub struct NewEnvelope {
-    pub signature: Signature,
-    pub bytes: Arc<[u8]>,
-    /// Whether it is in this node's feed. Otherwise it repeats transactions for one peer.
-    pub is_in_feed: bool,
-    /// The greeting of the follower that has sent its transactions to the validators it reaches.
-    pub sent_by: Option<Arc<Needs>>,
-}
-
 /// All that is to be sent.
 #[derive(Debug, Default)]
 pub struct Outgoing {
     pub direct: Vec<(PublicKey, Transmission)>,
     /// The tickets of the answers whose turn has come, and how many bytes each should have.
     pub turns: Vec<(u64, u64)>,
-    pub sealed: Vec<NewEnvelope>,
 }
 
 /// Times count from any fixed moment, on a clock that never goes back.
@@ -196,18 +183,18 @@ impl Uplink {
             && (!peers.votes() || self.logs.contains_key(&FeedId::Envelopes(*origin)))
     }
 
-    /// Adds a verified envelope to a validator's feed. Returns whether it is new.
+    /// Adds a verified envelope to a validator's feed. A copy is ignored.
     pub fn relay(
         &mut self,
         feed: FeedId,
         position: FeedPosition,
         bytes: Arc<[u8]>,
         from: PublicKey,
-    ) -> bool {
+    ) {
         let number = self.next_number();
         let log = self.logs.entry(feed).or_default();
         if log.contains(position) {
-            return false;
+            return;
         }
         let length = bytes.len() as u64;
         log.push(
@@ -219,7 +206,6 @@ impl Uplink {
         if let Some(report) = self.rooms.get_mut(&feed) {
             report.source = Some(from);
         }
-        true
     }
 
     /// Adds a block that this node has committed to the feed of blocks.

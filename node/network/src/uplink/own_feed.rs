@@ -1,6 +1,6 @@
 //! Seals this node's own envelopes, and repairs their loss with announcements.
 
-use super::{NewEnvelope, Uplink, pace::CREDIT_STEP};
+use super::{Uplink, pace::CREDIT_STEP};
 use crate::{
     feed::FeedPosition,
     greeting::Needs,
@@ -60,7 +60,7 @@ impl Uplink {
             return;
         }
         let transactions = std::mem::take(&mut self.collected);
-        let (envelope, position) = self.seal(&transactions, self.collected_epoch, true, None);
+        let (envelope, position) = self.seal(&transactions, self.collected_epoch);
         let length = std::mem::take(&mut self.collected_bytes);
         let log = self.logs.entry(self.own_feed).or_default();
         log.push(LogItem::Envelope(envelope), position, length, None);
@@ -75,8 +75,7 @@ impl Uplink {
         epoch: Height,
         follower: Arc<Needs>,
     ) {
-        let (envelope, position) =
-            self.seal(transactions, epoch, true, Some(Arc::clone(&follower)));
+        let (envelope, position) = self.seal(transactions, epoch);
         let log = self.logs.entry(self.own_feed).or_default();
         log.push(LogItem::Envelope(envelope), position, 0, Some(follower));
     }
@@ -95,8 +94,6 @@ impl Uplink {
         &mut self,
         transactions: &[VerifiedTransaction],
         epoch: Height,
-        is_in_feed: bool,
-        sent_by: Option<Arc<Needs>>,
     ) -> (SealedEnvelope, FeedPosition) {
         let id = (self.incarnation, self.sequence);
         self.sequence += 1;
@@ -106,31 +103,7 @@ impl Uplink {
             number: self.next_number(),
             bytes: codec::encode(&envelope).into(),
         };
-        self.outgoing.sealed.push(NewEnvelope {
-            signature: envelope.signature,
-            bytes: Arc::clone(&sealed.bytes),
-            is_in_feed,
-            sent_by,
-        });
         (sealed, FeedPosition::of_envelope(&envelope.id))
-    }
-
-    /// Seals the first of some transactions that were sent before, each with its epoch.
-    pub fn seal_again(
-        &mut self,
-        transactions: Vec<(Height, VerifiedTransaction)>,
-    ) -> Vec<SealedEnvelope> {
-        let mut by_epoch = BTreeMap::<Height, Vec<VerifiedTransaction>>::new();
-        let mut bytes = 0;
-        for (epoch, transaction) in transactions {
-            if bytes >= REPEATED_BYTES_MAX {
-                break;
-            }
-            bytes += transaction.encoded_bytes();
-            by_epoch.entry(epoch).or_default().push(transaction);
-        }
-        let seal = |(epoch, all): (Height, Vec<_>)| self.seal(&all, epoch, false, None).0;
-        by_epoch.into_iter().map(seal).collect()
     }
 
     /// Tells peers the ids of transactions that were sent a while ago and are still pending.
@@ -171,10 +144,19 @@ impl Uplink {
         }
     }
 
-    /// Sends a peer the transactions that it has asked for.
+    /// Sends a peer the first of the transactions that it has asked for, each with its epoch.
     pub fn resend(&mut self, peer: &mut Peer, transactions: Vec<(Height, VerifiedTransaction)>) {
-        for envelope in self.seal_again(transactions) {
-            peer.sender.send_first(envelope);
+        let mut by_epoch = BTreeMap::<Height, Vec<VerifiedTransaction>>::new();
+        let mut bytes = 0;
+        for (epoch, transaction) in transactions {
+            if bytes >= REPEATED_BYTES_MAX {
+                break;
+            }
+            bytes += transaction.encoded_bytes();
+            by_epoch.entry(epoch).or_default().push(transaction);
+        }
+        for (epoch, all) in by_epoch {
+            peer.sender.send_first(self.seal(&all, epoch).0);
         }
     }
 

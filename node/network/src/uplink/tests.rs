@@ -370,7 +370,7 @@ fn a_sentry_limits_the_credit_to_its_own_room() {
 #[test]
 fn what_a_follower_has_sent_to_a_validator_is_not_sent_there_again() {
     let mut scene = Scene::with_followers(&[LinkPriority::Slot]);
-    let follower = Needs {
+    let follower = crate::Needs {
         unreached: [key(4).address()].into(),
         ..Default::default()
     };

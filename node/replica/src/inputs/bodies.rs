@@ -74,7 +74,7 @@ impl Replica {
             },
             holders: outline.holders.clone(),
             has_quorum_support: outline.has_quorum_support,
-            is_gossip_delayed: self.pacing.pace.is_gossip_delayed(),
+            are_envelopes_delayed: self.pacing.pace.are_envelopes_delayed(),
         };
         self.send(NetworkCommand::FetchProposed(
             outlines.iter().map(describe).collect(),
@@ -132,7 +132,7 @@ impl Replica {
             .collect()
     }
 
-    /// Gives transactions to the blocks that lack them. Gossip often arrives just after a proposal.
+    /// Gives transactions to the blocks that lack them. An envelope often arrives just after a proposal.
     pub(crate) fn receive_bodies(
         &mut self,
         transactions: &[VerifiedTransaction],

@@ -11,7 +11,7 @@ use ledger::{transaction::VerifiedTransaction, units::Height};
 const GROUP_TRANSACTIONS: usize = 64;
 
 impl Replica {
-    /// Adds transactions of this node's clients to the mempool, which holds the new ones for gossip.
+    /// Adds transactions of this node's clients to the mempool, which holds the new ones for the peers.
     pub(crate) fn add_client_transactions(
         &mut self,
         transactions: Vec<VerifiedTransaction>,
@@ -47,13 +47,13 @@ impl Replica {
     }
 
     /// Adds transactions that another node has accepted to the mempool.
-    pub(crate) fn add_gossiped_transactions(
+    pub(crate) fn add_peer_transactions(
         &mut self,
         transactions: Vec<VerifiedTransaction>,
         source: Source,
     ) {
         self.in_groups(transactions, |replica, transaction| {
-            // Refusals are normal here: gossip may arrive out of order or repeatedly.
+            // Refusals are normal here: envelopes may arrive out of order or repeatedly.
             let _ = replica.mempool.add(transaction, source, &replica.state);
         });
         self.report_mempool();
@@ -69,7 +69,7 @@ impl Replica {
     ) {
         let source = match forwarding {
             Forwarding::Adopt => Source::Adopted { epoch },
-            Forwarding::Keep | Forwarding::PassOn(_) => Source::Gossip {
+            Forwarding::Keep | Forwarding::PassOn(_) => Source::Peer {
                 epoch,
                 from_validator: false,
             },

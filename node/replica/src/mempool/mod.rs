@@ -1,7 +1,7 @@
 //! Holds the pending transactions: those that are in no block yet. For each account these are the *ready* ones, which follow each other
 //! without a gap, and those after a missing nonce.
 //!
-//! A client's transaction must directly follow those that its account has pending. A gossiped transaction may arrive before its
+//! A client's transaction must directly follow those that its account has pending. A peer's transaction may arrive before its
 //! predecessor. Transactions after a gap cannot be in a block yet, so they have their own limit, and the oldest are dropped first.
 //! Nobody can fill the pool with transactions that never become ready. The first transaction with a nonce stays; none replaces another.
 //!
@@ -49,7 +49,7 @@ pub struct Limits {
     pub transactions_max: usize,
     /// Bytes of all transactions, ready or not.
     pub bytes_max: u64,
-    /// Transactions of one account. Also limits how far ahead of the next nonce a gossiped one may be.
+    /// Transactions of one account. Also limits how far ahead of the next nonce a peer's one may be.
     pub per_sender_max: usize,
 }
 
@@ -193,11 +193,11 @@ impl Mempool {
         let offered = transaction.clone();
         let added = self.admit(transaction, source, head);
         match (&added, source) {
-            // Gossip often comes after the block that has the transaction.
+            // An envelope often comes after the block that has the transaction.
             (Ok(_), _)
             | (
                 Err(Refusal::Inadmissible(Inadmissible::StaleNonce { .. })),
-                Source::Gossip { .. } | Source::Adopted { .. },
+                Source::Peer { .. } | Source::Adopted { .. },
             ) => {}
             (Err(why), _) => {
                 let was_accepted = source != Source::Client && offered.uses_nonce();

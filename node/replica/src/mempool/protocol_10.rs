@@ -48,7 +48,7 @@ impl Mempool {
             // It is refused if the block has it.
             let _ = self.add(
                 long.clone(),
-                Source::Gossip {
+                Source::Peer {
                     epoch,
                     from_validator,
                 },

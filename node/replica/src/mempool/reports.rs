@@ -117,7 +117,7 @@ impl Mempool {
             Source::Restored { .. } => false,
             _ if validators.get(&node).is_some() => self.count() as u64 >= budget.ids(),
             // The single page of another node may leave out all but one of these.
-            Source::Gossip {
+            Source::Peer {
                 from_validator: true,
                 ..
             } => false,

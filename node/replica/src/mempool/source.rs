@@ -16,7 +16,7 @@ pub enum Source {
     /// A follower that relies on this node to send the transaction on.
     Adopted { epoch: Height },
     /// Another node.
-    Gossip {
+    Peer {
         /// The last snapshot height that the node had committed when it accepted the transaction.
         epoch: Height,
         from_validator: bool,
@@ -30,7 +30,7 @@ impl Source {
 
     /// Whether this node sends and announces the transaction.
     pub(super) const fn is_own(self) -> bool {
-        !matches!(self, Self::Gossip { .. })
+        !matches!(self, Self::Peer { .. })
     }
 }
 
@@ -40,7 +40,7 @@ impl Mempool {
         match source {
             Source::Client => (self.epoch, false),
             Source::Restored { epoch } | Source::Adopted { epoch } => (epoch, false),
-            Source::Gossip {
+            Source::Peer {
                 epoch,
                 from_validator,
             } => (epoch, from_validator),
@@ -62,13 +62,13 @@ impl Mempool {
             pending.has_returned = true;
             self.echoes += 1;
         }
-        // Another node has gossiped it, so it need not be held.
-        let is_also_gossiped = if source.is_own() {
+        // Another node has sent it, so it need not be held.
+        let is_also_from_peer = if source.is_own() {
             self.own.insert(pending.arrival)
         } else {
             self.own.contains(&pending.arrival)
         };
-        if is_also_gossiped {
+        if is_also_from_peer {
             self.backlog.mark_sent(pending);
         }
     }

@@ -13,7 +13,7 @@ use ledger::{
 };
 
 const CHAIN: ChainId = ChainId([3; 32]);
-const GOSSIP: Source = Source::Gossip {
+const PEER: Source = Source::Peer {
     epoch: Height(0),
     from_validator: true,
 };
@@ -73,10 +73,10 @@ fn filled(pool: &Mempool, state: &State) -> Vec<(Address, u64)> {
 }
 
 #[test]
-fn a_block_has_each_accounts_transactions_in_order_even_if_gossip_did_not() {
+fn a_block_has_each_accounts_transactions_in_order_even_if_they_arrived_out_of_order() {
     let mut pool = mempool(Limits::default());
     for (from, nonce) in [(1, 2), (2, 0), (1, 0), (1, 1)] {
-        assert_eq!(add(&mut pool, from, nonce, GOSSIP), Ok(true));
+        assert_eq!(add(&mut pool, from, nonce, PEER), Ok(true));
     }
     let [a, b] = [key(1).address(), key(2).address()];
     assert_eq!(filled(&pool, &state()), [(a, 0), (a, 1), (a, 2), (b, 0)]);
@@ -86,8 +86,8 @@ fn a_block_has_each_accounts_transactions_in_order_even_if_gossip_did_not() {
 #[test]
 fn a_gap_holds_back_only_the_transactions_after_it() {
     let mut pool = mempool(Limits::default());
-    add(&mut pool, 1, 1, GOSSIP).unwrap();
-    add(&mut pool, 2, 0, GOSSIP).unwrap();
+    add(&mut pool, 1, 1, PEER).unwrap();
+    add(&mut pool, 2, 0, PEER).unwrap();
     assert_eq!(filled(&pool, &state()), [(key(2).address(), 0)]);
 }
 
@@ -153,9 +153,9 @@ fn the_total_size_is_limited() {
         transactions_max: 2,
         ..Limits::default()
     });
-    add(&mut pool, 1, 0, GOSSIP).unwrap();
-    add(&mut pool, 2, 0, GOSSIP).unwrap();
-    let full = add(&mut pool, 3, 0, GOSSIP);
+    add(&mut pool, 1, 0, PEER).unwrap();
+    add(&mut pool, 2, 0, PEER).unwrap();
+    let full = add(&mut pool, 3, 0, PEER);
     assert_eq!(full, Err(Refusal::PoolFull { pending: 2 }));
 }
 
@@ -185,7 +185,7 @@ fn a_transaction_that_evicts_another_one_does_not_count_as_gained() {
         ..Limits::default()
     });
     for nonce in 1..100 {
-        add(&mut pool, 1, nonce, GOSSIP).unwrap();
+        add(&mut pool, 1, nonce, PEER).unwrap();
     }
     assert_eq!(
         pool.accepted_total(),
@@ -202,15 +202,15 @@ fn transactions_after_a_gap_are_not_ready_and_do_not_fill_the_pool() {
     };
     let mut pool = mempool(limits);
     for nonce in 1..100 {
-        add(&mut pool, 1, nonce, GOSSIP).unwrap();
+        add(&mut pool, 1, nonce, PEER).unwrap();
     }
     assert!(pool.has_nothing_ready());
     assert_eq!(pool.count(), 2, "a quarter of the pool, the newest");
     for nonce in 0..8 {
-        add(&mut pool, 2, nonce, GOSSIP).unwrap();
+        add(&mut pool, 2, nonce, PEER).unwrap();
     }
     assert!(!pool.has_nothing_ready());
-    let full = add(&mut pool, 3, 0, GOSSIP);
+    let full = add(&mut pool, 3, 0, PEER);
     assert_eq!(full, Err(Refusal::PoolFull { pending: 8 }));
 }
 
@@ -221,11 +221,11 @@ fn transactions_after_a_gap_are_evicted_when_bytes_are_short() {
         bytes_max: 2 * bytes,
         ..Limits::default()
     });
-    add(&mut pool, 1, 1, GOSSIP).unwrap();
-    add(&mut pool, 1, 2, GOSSIP).unwrap();
-    add(&mut pool, 2, 0, GOSSIP).unwrap();
-    add(&mut pool, 3, 0, GOSSIP).unwrap();
-    let full = add(&mut pool, 4, 0, GOSSIP);
+    add(&mut pool, 1, 1, PEER).unwrap();
+    add(&mut pool, 1, 2, PEER).unwrap();
+    add(&mut pool, 2, 0, PEER).unwrap();
+    add(&mut pool, 3, 0, PEER).unwrap();
+    let full = add(&mut pool, 4, 0, PEER);
     assert_eq!(full, Err(Refusal::PoolFull { pending: 2 }));
 }
 
@@ -234,11 +234,11 @@ fn closing_or_opening_a_gap_affects_all_transactions_after_it() {
     let mut pool = mempool(Limits::default());
     let sender = key(1).address();
     for nonce in [3, 1, 2] {
-        add(&mut pool, 1, nonce, GOSSIP).unwrap();
+        add(&mut pool, 1, nonce, PEER).unwrap();
     }
     assert!(pool.has_nothing_ready());
     // The first transaction expires before the others, which opens a gap.
-    pool.add(transfer(1, 0, 1), GOSSIP, &state()).unwrap();
+    pool.add(transfer(1, 0, 1), PEER, &state()).unwrap();
     assert_eq!(pool.next_nonce(&sender, Nonce(0)), Nonce(4));
     let mut state = state();
     for committed in [vec![], vec![transfer(1, 0, 100)]] {
@@ -350,7 +350,7 @@ fn every_node_reports_which_transaction_used_the_nonce_of_another() {
     has_the_winner
         .add(winner.clone(), Source::Client, &head)
         .unwrap();
-    let refused = has_the_winner.add(loser.clone(), GOSSIP, &head);
+    let refused = has_the_winner.add(loser.clone(), PEER, &head);
     let refused = refused.unwrap_err();
     assert!(!refused.is_final(), "either may still win");
     assert_eq!(dropped(&mut has_the_winner), [(loser.id(), refused)]);
@@ -358,7 +358,7 @@ fn every_node_reports_which_transaction_used_the_nonce_of_another() {
     let mut informed_late = mempool(Limits::default());
     informed_late.remove_committed(&block, &committed);
     for late in [winner, loser] {
-        informed_late.add(late, GOSSIP, &committed).unwrap_err();
+        informed_late.add(late, PEER, &committed).unwrap_err();
     }
     assert_eq!(
         dropped(&mut informed_late),
@@ -377,7 +377,7 @@ fn evicted_transactions_are_reported() {
     });
     let ahead = [transfer(1, 1, 100), transfer(1, 2, 100)];
     for transaction in &ahead {
-        pool.add(transaction.clone(), GOSSIP, &state()).unwrap();
+        pool.add(transaction.clone(), PEER, &state()).unwrap();
     }
     assert_eq!(
         dropped(&mut pool),
@@ -385,7 +385,7 @@ fn evicted_transactions_are_reported() {
         "too many"
     );
     for from in 2..=4 {
-        add(&mut pool, from, 0, GOSSIP).unwrap();
+        add(&mut pool, from, 0, PEER).unwrap();
     }
     assert_eq!(
         dropped(&mut pool),
@@ -394,7 +394,7 @@ fn evicted_transactions_are_reported() {
     );
 }
 
-/// Another node has accepted the previous transaction, and gossips it later.
+/// Another node has accepted the previous transaction, and sends it later.
 #[test]
 fn a_restored_transaction_waits_for_the_previous_one() {
     let mut pool = mempool(Limits::default());
@@ -403,23 +403,23 @@ fn a_restored_transaction_waits_for_the_previous_one() {
         add(&mut pool, 1, 1, Source::Restored { epoch: Height(0) }),
         Ok(true)
     );
-    assert_eq!(add(&mut pool, 1, 0, GOSSIP), Ok(true));
+    assert_eq!(add(&mut pool, 1, 0, PEER), Ok(true));
     assert_eq!(filled(&pool, &state()).len(), 2);
 }
 
 #[test]
 fn a_report_lists_what_was_accepted_before_its_height() {
     let mut pool = mempool(Limits::default());
-    let gossip = |epoch, from_validator| Source::Gossip {
+    let peer = |epoch, from_validator| Source::Peer {
         epoch: Height(epoch),
         from_validator,
     };
     let id = |from| transfer(from, 0, 100).id();
     add(&mut pool, 1, 0, Source::Client).unwrap();
-    add(&mut pool, 2, 0, gossip(0, true)).unwrap();
-    add(&mut pool, 3, 0, gossip(0, false)).unwrap();
+    add(&mut pool, 2, 0, peer(0, true)).unwrap();
+    add(&mut pool, 3, 0, peer(0, false)).unwrap();
     // The other node has committed height 10 and this one has not.
-    add(&mut pool, 4, 0, gossip(10, true)).unwrap();
+    add(&mut pool, 4, 0, peer(10, true)).unwrap();
     let report = pool.report(Height(10));
     assert_eq!(report.from_clients, [id(1)]);
     assert_eq!(report.from_validators, [TxIdPrefix::from(&id(2))]);

@@ -73,7 +73,7 @@ impl StatusEntry {
     pub fn is_open(&self, status: &TransactionStatus) -> bool {
         match status {
             TransactionStatus::Unknown | TransactionStatus::Pending => true,
-            // Other nodes may have it. Gossip may also be refused by a node that is behind.
+            // Other nodes may have it. An envelope may also be refused by a node that is behind.
             TransactionStatus::Undecided { why, .. } => {
                 !DropCause::from(why).holds_everywhere() || !self.is_filed
             }

@@ -187,11 +187,11 @@ fn a_proposer_cannot_make_others_write_invalid_blocks_to_disk() {
     let transactions = large_transactions(12);
     for count in [12, 6] {
         let mut node = Node::start(&last);
-        let gossiped = Input::GossipedTransactions {
+        let sent = Input::ValidatorTransactions {
             transactions: transactions.clone(),
             epoch: Height::GENESIS,
         };
-        node.step(gossiped, NOW);
+        node.step(sent, NOW);
         assert_eq!(node.replica.mempool().count(), 12);
         for (round, time) in [(8, 0), (8, 1), (4, 0), (4, 1), (0, 0), (0, 1)] {
             let mut block = block_of(&template);

@@ -7,7 +7,7 @@ use ledger::{
     genesis::Genesis,
     store::disk::{fsync_dir, remove_dir, rename},
 };
-use p2p::{ChainFile, FILE_PART_BYTES, JOINING_VERSION, Peer, Request, Response};
+use p2p::{ChainFile, FILE_PART_BYTES, Peer, Request, Response};
 use std::{
     cmp::Reverse,
     collections::BTreeMap,
@@ -69,9 +69,6 @@ impl Visit<'_> {
     }
 
     fn read(&self, peer: Peer, file: ChainFile, bytes_max: u64) -> io::Result<Vec<u8>> {
-        if !self.network.speaks(peer, JOINING_VERSION) {
-            return Err(ErrorKind::NotFound.into());
-        }
         let mut bytes = Vec::new();
         self.open(peer, file)
             .take(bytes_max)

@@ -85,7 +85,7 @@ pub enum BootstrapError {
     Node(#[from] NodeError),
 }
 
-/// A network without gossip, whose caller blocks.
+/// A network that only sends requests, and whose caller blocks.
 struct Visit<'a> {
     runtime: tokio::runtime::Runtime,
     network: Network,
@@ -117,7 +117,7 @@ pub fn run(
         .iter()
         .flat_map(|text| text.parse())
         .collect();
-    (settings.receives_gossip, settings.discovers) = (false, false);
+    (settings.receives_messages, settings.discovers) = (false, false);
     settings.limits.redial_max = REDIAL_MAX;
     let runtime = async_runtime(1, "network")?;
     let (network, mut events) = runtime

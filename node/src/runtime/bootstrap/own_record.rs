@@ -6,7 +6,7 @@ use super::{PATIENCE, Visit};
 use crate::directory::{NodeRecord, SignedRecord};
 use futures_util::future::join_all;
 use ledger::keys::PublicKey;
-use p2p::{JOINING_VERSION, Peer, Request, Response};
+use p2p::{Peer, Request, Response};
 use std::collections::BTreeSet;
 
 impl Visit<'_> {
@@ -32,9 +32,6 @@ impl Visit<'_> {
     }
 
     async fn record_from(&self, peer: Peer, key: PublicKey) -> Option<NodeRecord> {
-        if !self.network.speaks(peer, JOINING_VERSION) {
-            return None;
-        }
         let request = self.network.request(peer, Request::Records);
         let Ok(Ok(Response::Records(all))) = tokio::time::timeout(PATIENCE, request).await else {
             return None;

@@ -6,6 +6,7 @@ use crate::runtime::{
     monitoring::diagnostics::TrustCheck,
     services::{Services, backfill_status::BackfillPhase},
 };
+use p2p::PEER_PROTOCOL;
 
 impl Health<'_> {
     /// One sentence each.
@@ -21,9 +22,21 @@ impl Health<'_> {
         if driver.is_downloading() && chain.stalled().is_some() {
             notices.push("this node is downloading blocks over a slow link".into());
         }
+        notices.extend(self.outdated_peer());
         notices.extend(self.older_blocks());
         notices.extend(self.unchecked_trust());
         notices
+    }
+
+    fn outdated_peer(&self) -> Option<String> {
+        let (peer, software) = self.services.network.outdated_peer()?;
+        let address = self.services.network.key_of(peer).address();
+        Some(format!(
+            "this node refuses the peer {}, whose release {} lacks peer protocol {PEER_PROTOCOL}: \
+             upgrade that node",
+            self.services.alarms.label_of(&address),
+            software.version
+        ))
     }
 
     fn saturated_links(&self) -> Option<String> {

@@ -14,7 +14,7 @@ const FSYNC_BUCKETS: [f64; 13] = [
 /// The name and value of a metric's only label.
 pub type OneLabel = [(&'static str, &'static str); 1];
 
-/// Why a node drops a gossiped message. `docs/monitoring.md` explains each.
+/// Why a node drops a peer's message. `docs/monitoring.md` explains each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DropReason {
     Malformed,

@@ -1,4 +1,4 @@
-//! The owners that the checks of gossip use.
+//! The owners that the checks of messages use.
 
 use crate::runtime::{
     chain_view::ChainView,
@@ -23,10 +23,10 @@ pub struct GossipContext<'a> {
 
 impl GossipContext<'_> {
     /// Counts a message that goes no further, and tells the network whether its peer is at fault.
-    pub fn drop_gossip(&self, gossip: &Delivery, reason: DropReason) {
+    pub fn drop_delivery(&self, delivery: &Delivery, reason: DropReason) {
         self.instruments.count_dropped(reason);
         self.network
-            .verdict(gossip.id, gossip.from, verdict_of(reason));
+            .verdict(delivery.id, delivery.from, verdict_of(reason));
     }
 }
 

@@ -1,10 +1,10 @@
-//! Serves peers: checks their gossip before it is forwarded, answers their requests, and asks them for their latest block.
+//! Serves peers: checks their messages before these are forwarded, answers their requests, and asks them for their latest block.
 
 mod approvals;
 mod branches;
 mod budget;
+mod deliveries;
 mod envelopes;
-mod gossip;
 mod gossip_context;
 mod lag;
 mod parts;
@@ -15,7 +15,7 @@ mod requests;
 mod stand_ins;
 mod statuses;
 
-pub use gossip::GossipThreads;
+pub use deliveries::DeliveryThreads;
 
 use crate::{
     handle::Backend,
@@ -33,7 +33,7 @@ use tokio::sync::mpsc;
 /// Serves peers until the network stops.
 pub async fn serve(
     services: Arc<Services>,
-    gossip: GossipThreads,
+    threads: DeliveryThreads,
     mut events: mpsc::Receiver<Event>,
 ) {
     let limiter = Arc::new(RequestLimiter::new());
@@ -61,7 +61,7 @@ pub async fn serve(
             never = &mut keeping => match never {},
             never = &mut spreading => match never {},
             event = events.recv() => match event {
-                Some(event) => handle(&services, event, &gossip, &limiter),
+                Some(event) => handle(&services, event, &threads, &limiter),
                 None => return,
             },
             _ = interval.tick() => {
@@ -101,7 +101,7 @@ impl Services {
 fn handle(
     services: &Arc<Services>,
     event: Event,
-    gossip_threads: &GossipThreads,
+    threads: &DeliveryThreads,
     limiter: &Arc<RequestLimiter>,
 ) {
     match event {
@@ -135,12 +135,12 @@ fn handle(
                 services.diagnostics.set_met_other_chain();
             }
         }
-        Event::Delivered(gossip) if !services.listens_to(gossip.from) => {
+        Event::Delivered(delivery) if !services.listens_to(delivery.from) => {
             services
                 .gossip_context()
-                .drop_gossip(&gossip, DropReason::OtherBranch);
+                .drop_delivery(&delivery, DropReason::OtherBranch);
         }
-        Event::Delivered(gossip) => gossip_threads.enqueue(&services.gossip_context(), gossip),
+        Event::Delivered(delivery) => threads.enqueue(&services.gossip_context(), delivery),
         // The abandoned blocks have valid certificates, so a new node would take them for the chain's.
         Event::Request { .. } if services.diagnostics.went_back().is_some() => {}
         Event::Request {

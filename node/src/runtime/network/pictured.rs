@@ -1,7 +1,7 @@
 //! Fetches the transactions that other nodes have reported for a picture and that this one lacks,
 //! so that any single node can export the whole picture. Also saves them.
 //!
-//! A report lists its node's whole backlog. While gossip is bringing that, nothing is fetched.
+//! A report lists its node's whole backlog. While envelopes are bringing that, nothing is fetched.
 
 use crate::{
     handle::TransactionStatus,
@@ -30,9 +30,9 @@ use tokio::time::sleep;
 
 /// By then most transactions are in a block, and are neither fetched nor written.
 const CHECK_EVERY: Duration = Duration::from_millis(200);
-/// How often a page's transactions are looked for while gossip has a backlog, and how often in a
+/// How often a page's transactions are looked for while a link has a backlog, and how often in a
 /// row none of them may have come.
-const AWAIT_GOSSIP_EVERY: Duration = Duration::from_secs(1);
+const AWAIT_ENVELOPES_EVERY: Duration = Duration::from_secs(1);
 const IDLE_CHECKS_MAX: u32 = 4;
 /// A peer that trickles its backlog delays the next reports for no more checks than these.
 const CHECKS_MAX: u32 = 300;
@@ -126,8 +126,8 @@ impl PictureKeeper {
         Some(wanted)
     }
 
-    /// Like [`Self::wanted`], once gossip brings no more of them.
-    async fn wanted_after_gossip(
+    /// Like [`Self::wanted`], once envelopes bring no more of them.
+    async fn wanted_after_envelopes(
         self: &Arc<Self>,
         report: &Arc<CommittedReport>,
     ) -> Option<BTreeSet<TxId>> {
@@ -138,7 +138,7 @@ impl PictureKeeper {
             if missing.is_empty() || !has_backlog || idle_checks == IDLE_CHECKS_MAX {
                 break;
             }
-            sleep(AWAIT_GOSSIP_EVERY).await;
+            sleep(AWAIT_ENVELOPES_EVERY).await;
             let before = std::mem::replace(&mut missing, self.wanted(report).await?);
             idle_checks = if missing.len() < before.len() {
                 0
@@ -154,7 +154,7 @@ impl PictureKeeper {
         let reporter = self
             .network
             .peer_of(&report.0.signed().transaction.sender)?;
-        let mut wanted = self.wanted_after_gossip(&report).await?;
+        let mut wanted = self.wanted_after_envelopes(&report).await?;
         let others = self.network.peers().into_iter().map(|info| info.peer);
         let others = others
             .filter(|peer| *peer != reporter)

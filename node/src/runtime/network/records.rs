@@ -14,7 +14,7 @@ use crate::{
 use api_types::ListedNode;
 use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
 use ledger::keys::PublicKey;
-use p2p::{JOINING_VERSION, Network, Peer, Request, Response};
+use p2p::{Network, Peer, Request, Response};
 use std::{
     collections::BTreeSet,
     convert::Infallible,
@@ -61,7 +61,7 @@ impl RecordExchange<'_> {
             let keys = Arc::new(keys_of(&nodes));
             let has_changed = std::mem::replace(&mut listed, keys) != listed;
             let mut peers = self.network.peers();
-            peers.retain(|info| directory.discovers() && info.protocol >= JOINING_VERSION);
+            peers.retain(|_| directory.discovers());
             let mut peers = Vec::from_iter(peers.iter().map(|info| info.peer));
             let further_peers = u32::try_from(peers.len().saturating_sub(FEW_PEERS)).unwrap_or(0);
             let repeats = repeat_at <= Instant::now();

@@ -135,8 +135,7 @@ fn read(
             Response::Manifest(manifest.map(Into::into))
         }
         Request::Chunk { id, base } => {
-            let as_stored = services.network.speaks(peer, p2p::JOINING_VERSION);
-            let chunk = snapshots.chunk_for_peer(peer, ChunkId(id), base.map(ChunkId), as_stored);
+            let chunk = snapshots.chunk_for_peer(peer, ChunkId(id), base.map(ChunkId));
             Response::Chunk(chunk.map(Into::into))
         }
         Request::Light {
@@ -204,7 +203,7 @@ pub fn status(services: &Services) -> p2p::Status {
     let tip = chain.tip();
     p2p::Status {
         chain: services.id.chain_id,
-        version: p2p::PROTOCOL_VERSION,
+        version: p2p::NAME_VERSION,
         height: tip.height,
         earliest_block: chain.earliest_block(),
         head: tip.head.as_ref().map(|head| codec::encode(head).into()),

@@ -15,7 +15,7 @@ use ledger::{
     codec,
     hash::{Domain, hash},
 };
-use node_network::{Heartbeat, NetworkInput, OwnStatus, RELAYING_VERSION};
+use node_network::{Heartbeat, NetworkInput, OwnStatus};
 use p2p::{Fault, Network, Payload, Peer, Request, Response};
 use std::{
     collections::{BTreeSet, HashMap},
@@ -114,7 +114,7 @@ pub fn with_doubtful_clocks(services: &Services, mut peers: BTreeSet<Peer>) -> B
 async fn ask(services: Arc<Services>, peer: Peer) {
     ask_head(Arc::clone(&services), peer).await;
     let network = &services.network;
-    let gets_heartbeats = services.spaces.is_none() && network.speaks(peer, RELAYING_VERSION);
+    let gets_heartbeats = services.spaces.is_none();
     // A follower asks at once, so that it knows the fault tolerance right after its start.
     if (!gets_heartbeats || !services.chain.is_validator(&services.id.public_key))
         && needs_absence(&services, peer)
@@ -202,7 +202,7 @@ fn record_absence(services: &Services, peer: Peer, report: Option<&[u8]>) {
     }
 }
 
-/// Asks a validator for the time. An earlier release is not asked.
+/// Asks a validator for the time.
 async fn ask_clock(network: &Network, chain: &ChainView, diagnostics: &Diagnostics, peer: Peer) {
     let key = network.key_of(peer);
     let clocks = &diagnostics.clocks;

@@ -18,7 +18,7 @@ use ledger::{
     units::Height,
 };
 use node_network::{FetchVerdict, NetworkInput};
-use p2p::{Channel, Fault, Network};
+use p2p::{Fault, Network};
 use std::{
     cmp::Reverse,
     collections::BinaryHeap,
@@ -227,7 +227,7 @@ impl EffectHandler {
 }
 
 fn publish_attestation(network: &Network, attestation: &Attestation) {
-    if let Err(error) = network.publish(Channel::Attestations, codec::encode(attestation)) {
+    if let Err(error) = network.publish(codec::encode(attestation)) {
         tracing::warn!(%error, "cannot publish this node's state root");
     }
 }

@@ -37,7 +37,7 @@ fn is_consensus(request: &ReplicaRequest) -> bool {
     match request {
         ReplicaRequest::FromPeer { input, .. } | ReplicaRequest::Input(input) => !matches!(
             input,
-            Input::GossipedTransactions { .. }
+            Input::ValidatorTransactions { .. }
                 | Input::FollowerTransactions { .. }
                 | Input::Announced { .. }
                 | Input::Wanted { .. }
@@ -159,7 +159,7 @@ mod tests {
     }
 
     fn envelope() -> ReplicaRequest {
-        ReplicaRequest::Input(Input::GossipedTransactions {
+        ReplicaRequest::Input(Input::ValidatorTransactions {
             transactions: vec![],
             epoch: Height::GENESIS,
         })

@@ -12,7 +12,7 @@ use super::{
     chain_view::validator_sets::peers_of,
     health::{self, StartFiles},
     monitoring::jobs::Job,
-    network::{self, GossipThreads},
+    network::{self, DeliveryThreads},
     services::{
         Services, banned_peers::BannedPeers, membership::first_admitted, spaces::Spaces,
         testnet_faults::InjectedFaults,
@@ -145,11 +145,12 @@ fn serve_peers(
     until_running: mpsc::Receiver<Infallible>,
     stopping: watch::Receiver<bool>,
 ) -> Result<JoinHandle<()>, NodeError> {
-    let gossip = GossipThreads::start(services, until_running)
-        .map_err(NodeError::os("cannot start the gossip threads"))?;
+    let deliveries = DeliveryThreads::start(services, until_running).map_err(NodeError::os(
+        "cannot start the threads that check messages",
+    ))?;
     let (shared, results) = (Arc::clone(services), services.jobs.clone());
     Ok(services.jobs.spawn_task("network", async move {
-        network::serve(shared, gossip, events).await;
+        network::serve(shared, deliveries, events).await;
         if stopping.has_changed().is_ok() && !*stopping.borrow() {
             results.fails(Job::Thread("network"), "the network's task has ended");
         }
@@ -255,8 +256,7 @@ async fn start_network(
     p2p_config.peers = multiaddresses(&config.p2p.peers)?;
     p2p_config.advertise = multiaddresses(&config.p2p.advertise)?;
     p2p_config.software = config.software.clone();
-    p2p_config.receives_gossip = !follows_spaces;
-    p2p_config.has_direct_streams = !follows_spaces;
+    p2p_config.receives_messages = !follows_spaces;
     Ok(Network::start(p2p_config).await?)
 }
 

@@ -20,7 +20,7 @@ use std::{
 };
 use tokio::sync::oneshot;
 
-/// Requests that may wait for the replica. Further ones are dropped; gossip sends them again.
+/// Requests that may wait for the replica. Further ones are dropped; peers send them again.
 pub const WAITING_MAX: usize = 1 << 14;
 /// How long a client waits for its account's next nonce before it gets the nonce in the last state.
 const NONCE_TIMEOUT: Duration = Duration::from_secs(5);
@@ -64,7 +64,7 @@ pub enum ReplicaRequest {
     },
     /// Makes the node of a testnet diverge, see `Replica::corrupt_balance`.
     CorruptBalance(Address),
-    /// Wakes the thread, so that it checks whether to stop, and how much it may gossip.
+    /// Wakes the thread, so that it checks whether to stop, and how much it may release to the network.
     Wake,
 }
 
@@ -79,7 +79,7 @@ pub struct ReplicaHandle {
     envelopes: Arc<EnvelopeCounts>,
 }
 
-/// How many gossiped envelopes have arrived, and how many of them are checked and passed on.
+/// How many envelopes have arrived, and how many of them are checked and passed on.
 #[derive(Default)]
 pub struct EnvelopeCounts {
     queued: AtomicUsize,

@@ -78,24 +78,19 @@ impl SnapshotService {
         Some(manifest.encode())
     }
 
-    /// A chunk for a peer. If the peer has the chunk `base`, this may be a patch on it. With
-    /// `as_stored`, it may be a patch with its base.
+    /// A chunk for a peer. If the peer has the chunk `base`, this may be a patch on it.
+    /// Otherwise it may be a patch with its base.
     pub fn chunk_for_peer(
         &self,
         peer: Peer,
         id: ChunkId,
         base: Option<ChunkId>,
-        as_stored: bool,
     ) -> Option<Vec<u8>> {
         let manifest = self.find_fetched(&peer, &id)?;
         let holder = Holder::Peer(peer);
         self.leases().renew(holder, manifest.id(), Instant::now());
         let chunk = manifest.chunk(&id)?;
-        let read = match as_stored {
-            true => self.store.stored_chunk_for_peer(&manifest, chunk, base),
-            false => self.store.chunk_for_peer(&manifest, chunk, base),
-        };
-        match read {
+        match self.store.stored_chunk_for_peer(&manifest, chunk, base) {
             Ok(bytes) => Some(bytes),
             Err(error) => {
                 tracing::error!(%error, "cannot read a chunk for a peer");

@@ -65,7 +65,7 @@ pub fn costly(scene: &mut Scene) -> Result<()> {
     let transactions = costly_transactions(&validator, &head);
     validator.serve(&transactions);
     // All transactions but the first are in every mempool. The first one creates the space, and nodes must request it.
-    validator.gossip(&transactions[1..]);
+    validator.send_transactions(&transactions[1..]);
     let ids: Vec<TxId> = transactions.iter().map(VerifiedTransaction::id).collect();
     let attack = Attack::on_each_block(&validator, move |validator, head| {
         for round in validator.own_rounds(head, ROUNDS_AHEAD) {
@@ -128,7 +128,7 @@ pub fn bulky(scene: &mut Scene) -> Result<()> {
         .map(|nonce| validator.transaction(nonce, (0..BULKY_RECORDS).map(put).collect()))
         .collect();
     validator.serve(&transactions);
-    validator.gossip(&transactions);
+    validator.send_transactions(&transactions);
     let ids: Vec<TxId> = transactions.iter().map(VerifiedTransaction::id).collect();
     let attack = Attack::on_each_block(&validator, move |validator, head| {
         for round in validator.own_rounds(head, 4) {

@@ -8,7 +8,6 @@ use ledger::{
     envelope::{Attestation, AttestedRoot},
     hash::{BlockHash, StateRoot},
 };
-use p2p::Channel;
 
 /// Most evidence against one validator that a node may keep, in bytes: 16 files of about 4 KB, and some reserve.
 const EVIDENCE_BYTES_MAX: u64 = 128 << 10;
@@ -29,9 +28,7 @@ pub fn run(scene: &mut Scene) -> Result<()> {
                 root,
             };
             let attestation = Attestation::new(&validator.key, &validator.chain, claim);
-            let _ = validator
-                .network
-                .publish(Channel::Attestations, codec::encode(&attestation));
+            let _ = validator.network.publish(codec::encode(&attestation));
         }
     });
     scene.measure_during();

@@ -2,6 +2,7 @@
 
 use crate::{
     attack::Attack,
+    direct::send_envelope,
     hostile_peers::{HONEST_ADDRESS, PeerFactory, other_address},
     scene::Scene,
     validator::{Validator, random_bytes, random_number, sign},
@@ -17,7 +18,7 @@ use ledger::{
     units::{Amount, Height},
 };
 use node::replica::message::{Message, VoteSet};
-use p2p::{Channel, Network};
+use p2p::Network;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 const VOTES_PER_SECOND: u32 = 3000;
@@ -86,10 +87,12 @@ fn from_a_validator(
     scene.withstand(attack)
 }
 
-/// A peer sends small envelopes: new ones, and old ones in new messages.
+/// A peer sends small envelopes: new ones, and old ones again.
 pub fn envelopes(scene: &mut Scene) -> Result<()> {
     let nodes = scene.honest_nodes()?;
-    let peer = PeerFactory::of(scene)?.connect_silent(HONEST_ADDRESS, &nodes)?;
+    let peer = PeerFactory::of(scene)?
+        .with_direct_streams()
+        .connect_silent(HONEST_ADDRESS, &nodes)?;
     let sender = Sender::of(scene)?;
     scene.measure_before()?;
     let replayed = (0..REPLAYED).map(|_| sender.envelope()).collect();
@@ -120,14 +123,14 @@ pub fn through_one_node(scene: &mut Scene) -> Result<()> {
     let signed = (0..SENDERS).map(sign).collect::<Result<Vec<Vec<_>>>>()?;
     scene.measure_before()?;
     let nodes = scene.honest_nodes()?;
-    let factory = PeerFactory::of(scene)?;
+    let factory = PeerFactory::of(scene)?.with_direct_streams();
     let connect = |number| factory.connect_silent(other_address(number), &nodes[..1]);
     let peers = (1..=SENDERS).map(connect).collect::<Result<Vec<_>>>()?;
     let attack = |(peer, envelopes): (Network, Vec<_>)| {
         let mut envelopes = envelopes.into_iter();
         Attack::repeat(BELOW_THE_LIMIT, move || {
             if let Some(envelope) = envelopes.next() {
-                let _ = peer.publish(Channel::Transactions, envelope);
+                send_envelope(&peer, envelope);
             }
         })
     };
@@ -178,10 +181,10 @@ impl Sender {
     }
 }
 
-/// Sends new envelopes all the time. Nodes forward each, because they have not seen it before.
+/// Sends new envelopes all the time.
 fn send_new(network: Network, sender: Sender, per_second: u32) -> Attack {
     Attack::repeat(per_second, move || {
-        let _ = network.publish(Channel::Transactions, sender.envelope());
+        send_envelope(&network, sender.envelope());
     })
 }
 
@@ -189,7 +192,7 @@ fn send_new(network: Network, sender: Sender, per_second: u32) -> Attack {
 fn replay(peer: Network, envelopes: Vec<Vec<u8>>, per_second: u32) -> Attack {
     let mut next = envelopes.into_iter().cycle();
     Attack::repeat(per_second, move || {
-        let _ = peer.publish_again(Channel::Transactions, next.next().unwrap_or_default());
+        send_envelope(&peer, next.next().unwrap_or_default());
     })
 }
 

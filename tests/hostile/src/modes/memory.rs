@@ -1,7 +1,8 @@
-//! Peers that make nodes use memory: they do not read gossip, do not finish requests, or send blocks that nobody requested.
+//! Peers that make nodes use memory: they do not read their streams, do not finish requests, or send blocks that nobody requested.
 
 use crate::{
     attack::Attack,
+    direct::send_envelope,
     hostile_peers::{PeerFactory, claim_ahead, other_address},
     raw::{Misbehavior, Peer},
     scene::Scene,
@@ -13,21 +14,25 @@ use ledger::{
     certificate::Certificate,
     codec,
     envelope::Envelope,
-    hash::ChainId,
+    hash::{Address, ChainId},
     keys::SecretKey,
     transaction::{Operation, SignedTransaction},
     units::{Height, Round},
 };
-use p2p::{Channel, Payload, Request, Response};
-use std::sync::{
-    Arc,
-    atomic::{AtomicU64, Ordering},
+use node_network::{FeedId, FeedPurpose, FeedSubscription, Needs};
+use p2p::{Payload, Request, Response};
+use std::{
+    collections::BTreeSet,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
 };
 
-/// Number of peers that do not read gossip, and of the addresses they use.
+/// Number of peers that do not read their streams, and of the addresses they use.
 const NON_READERS: u8 = 24;
 const NON_READER_ADDRESSES: u8 = 6;
-/// Envelopes of one megabyte that are gossiped meanwhile.
+/// Envelopes of one megabyte that are sent meanwhile.
 const ENVELOPES_PER_SECOND: u32 = 8;
 const ENVELOPE_VALUE_BYTES: usize = 1_000_000;
 const NONCES_FROM: u64 = 1_000_000;
@@ -55,21 +60,39 @@ fn bulk(chain: ChainId, key: &SecretKey, nonce: u64, bytes: usize) -> SignedTran
     sign(chain, key, nonce, vec![put])
 }
 
-/// Peers subscribe to all gossip and never read it.
-pub fn unread_gossip(scene: &mut Scene) -> Result<()> {
+/// The needs of a relay that reaches none of these validators.
+fn everything(validators: BTreeSet<Address>) -> Needs {
+    let subscription = FeedSubscription {
+        purpose: FeedPurpose::Validators,
+        after: None,
+    };
+    let feeds = validators.iter().copied().map(FeedId::Envelopes);
+    let feeds = feeds.chain([FeedId::Blocks]);
+    let mut needs = Needs::default();
+    needs.feeds.subscriptions = feeds.map(|feed| (feed, subscription)).collect();
+    needs.signers = validators.iter().map(|signer| (*signer, 0)).collect();
+    needs.unreached = validators;
+    needs
+}
+
+/// Peers ask for all votes, envelopes, blocks and attestations, and never read them.
+pub fn deaf_peers(scene: &mut Scene) -> Result<()> {
     scene.measure_before()?;
     let nodes = scene.honest_nodes()?;
     let chain = scene.testnet.genesis()?.chain_id();
+    let needs = everything(nodes.iter().map(|node| node.key.address()).collect());
     let connect = |number| {
         let misbehavior = Misbehavior {
-            ignores_gossip: true,
+            unread: Some(needs.clone()),
             ..Misbehavior::default()
         };
         let source = other_address(1 + number % NON_READER_ADDRESSES);
         Peer::connect(scene, source, &nodes, misbehavior)
     };
     let peers = (0..NON_READERS).map(connect).collect::<Result<Vec<_>>>()?;
-    let sender = PeerFactory::of(scene)?.connect_silent(other_address(100), &nodes)?;
+    let sender = PeerFactory::of(scene)?
+        .with_direct_streams()
+        .connect_silent(other_address(100), &nodes)?;
     // Nodes ignore transactions of unknown accounts. These are never executed, because the nonces before them are not used.
     let key = scene.testnet.client_key("dave")?;
     let number = AtomicU64::new(NONCES_FROM);
@@ -77,7 +100,7 @@ pub fn unread_gossip(scene: &mut Scene) -> Result<()> {
         let number = number.fetch_add(1, Ordering::Relaxed);
         let transactions = vec![bulk(chain, &key, number, ENVELOPE_VALUE_BYTES)];
         let envelope = Envelope::seal(&key, &chain, (1, number), Height(0), transactions);
-        let _ = sender.publish(Channel::Transactions, codec::encode(&envelope));
+        send_envelope(&sender, codec::encode(&envelope));
     });
     scene.withstand((attack, peers))
 }

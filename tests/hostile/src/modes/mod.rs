@@ -137,7 +137,7 @@ pub const ALL: &[Mode] = &[
     },
     Mode {
         name: "envelope-replay",
-        attack: "A peer sends 450 small valid envelopes a second: new ones, and old ones in new messages.",
+        attack: "A peer sends 450 small valid envelopes a second: new ones, and old ones again.",
         expected: "The chain keeps going.",
         run: flood::envelopes,
     },
@@ -149,9 +149,9 @@ pub const ALL: &[Mode] = &[
     },
     Mode {
         name: "deaf-peers",
-        attack: "24 peers subscribe to all gossip and never read it, while envelopes of 1 MB are gossiped.",
+        attack: "24 peers ask for all messages and never read them, while another sends envelopes of 1 MB.",
         expected: "Memory and logs stay small.",
-        run: memory::unread_gossip,
+        run: memory::deaf_peers,
     },
     Mode {
         name: "unfinished-requests",

@@ -2,14 +2,15 @@
 
 use crate::{
     attack::Attack,
+    direct::send_message,
     hostile_peers::{HONEST_ADDRESS, PeerFactory},
     scene::Scene,
     validator::{Head, Validator},
 };
 use anyhow::Result;
-use ledger::{certificate::VoteKind, codec};
+use ledger::certificate::VoteKind;
 use node::replica::message::Message;
-use p2p::{Channel, Network};
+use p2p::Network;
 use std::time::Duration;
 
 /// Time for every node to receive the proposals before the prevote.
@@ -39,7 +40,7 @@ pub fn two_orders(scene: &mut Scene) -> Result<()> {
     let validator = scene.take_over_a_validator()?;
     let nodes = scene.honest_nodes()?;
     // What a hostile peer sends to a single node arrives there first.
-    let factory = PeerFactory::of(scene)?;
+    let factory = PeerFactory::of(scene)?.with_direct_streams();
     let peer = |node| factory.connect_silent(HONEST_ADDRESS, std::slice::from_ref(node));
     let peers = nodes.iter().map(peer).collect::<Result<Vec<Network>>>()?;
     scene.measure_before()?;
@@ -58,18 +59,15 @@ fn propose_in_two_orders(validator: &Validator, head: &Head, peers: &[Network]) 
     let (Some(first), Some(second), Some(wanted)) = (block(4, 2), block(0, 1), block(0, 0)) else {
         return;
     };
-    let publish = |peer: &Network, message: &Message| {
-        let _ = peer.publish(Channel::Consensus, codec::encode(message));
-    };
     for other in others {
-        publish(other, &validator.proposal(&wanted, 0, None));
+        send_message(other, &validator.proposal(&wanted, 0, None));
     }
     for message in [
         validator.proposal(&first, 4, None),
         validator.proposal(&first, 0, None),
         validator.proposal(&second, 0, None),
     ] {
-        publish(victim, &message);
+        send_message(victim, &message);
     }
     crate::pause::pause(BEFORE_PREVOTE);
     let hash = wanted.header.hash();

@@ -48,7 +48,7 @@ fn report(validator: &Validator, height: Height) {
             ..WaitingReport::default()
         };
         let transaction = validator.transaction(0, vec![Operation::ReportWaiting(report)]);
-        validator.gossip(&[transaction]);
+        validator.send_transactions(&[transaction]);
     }
 }
 

@@ -2,15 +2,15 @@
 
 use crate::{
     attack::Attack,
+    direct::{send_packet, streams},
     hostile_peers::{PeerFactory, other_address},
     scene::Scene,
     validator::random_number,
 };
 use anyhow::Result;
-use ledger::{codec, hash::Address, units::Height};
-use node_network::{Needs, Packet};
+use ledger::{hash::Address, units::Height};
+use node_network::{FeedId, FeedPurpose, FeedSubscription, HeldSummary, Needs, Packet};
 use p2p::Network;
-use std::sync::Arc;
 
 /// More than a node sends votes to.
 const STRANGERS: u8 = 12;
@@ -41,16 +41,26 @@ pub fn greedy_peers(scene: &mut Scene) -> Result<()> {
 
 fn pester(peer: &Network, validators: &[Address], height: Height) {
     let wanted = validators.iter().filter(|_| random_number(4) > 0);
-    let needs = Needs {
+    let mut needs = Needs {
         signers: wanted.map(|validator| (*validator, 0)).collect(),
-        blocks: random_number(2) == 0,
         ..Needs::default()
     };
-    let blocks = Vec::new();
-    let stuck = [Arc::from(codec::encode(&Packet::Stuck { height, blocks }))];
-    let links = peer.links().borrow().clone();
-    for stream in links.iter().flat_map(|link| &link.direct) {
-        let _ = peer.set_greeting(stream, &codec::encode(&needs));
-        peer.send(stream, &stuck);
+    if random_number(2) == 0 {
+        let subscription = FeedSubscription {
+            purpose: FeedPurpose::Validators,
+            after: None,
+        };
+        needs
+            .feeds
+            .subscriptions
+            .insert(FeedId::Blocks, subscription);
     }
+    for stream in streams(peer) {
+        let _ = peer.set_greeting(&stream, &needs.encode());
+    }
+    let nothing = HeldSummary {
+        height,
+        ..HeldSummary::default()
+    };
+    send_packet(peer, &Packet::Holds(nothing));
 }

@@ -2,16 +2,16 @@
 
 use crate::{
     attack::Attack,
+    direct::send_message,
     hostile_peers::{HONEST_ADDRESS, PeerFactory},
     scene::Scene,
     validator::{Head, ServedTransactions, Validator, random_bytes},
 };
 use anyhow::Result;
 use ledger::{
-    certificate::VoteKind, codec, hash::Address, keys::SecretKey, transaction::Operation,
-    units::Amount,
+    certificate::VoteKind, hash::Address, keys::SecretKey, transaction::Operation, units::Amount,
 };
-use p2p::{Channel, Network, Request, Response};
+use p2p::{Network, Request, Response};
 use std::time::Duration;
 
 /// Number of hostile peers that forward the proposal to the victim.
@@ -45,7 +45,7 @@ struct Attackers {
 impl Attackers {
     fn connect(scene: &Scene) -> Result<Self> {
         let nodes = scene.honest_nodes()?;
-        let factory = PeerFactory::of(scene)?;
+        let factory = PeerFactory::of(scene)?.with_direct_streams();
         let bodies = ServedTransactions::default();
         let mut keys: Vec<SecretKey> = (0..KEYS_TRIED)
             .map(|_| node::config::random_key())
@@ -97,10 +97,10 @@ impl Attackers {
         let Some(block) = validator.valid_block(head, &[withheld], 0, 0) else {
             return;
         };
-        let proposal = codec::encode(&validator.proposal(&block, 0, None));
+        let proposal = validator.proposal(&block, 0, None);
         let publish = |peers: &[Network]| {
             for peer in peers {
-                let _ = peer.publish_again(Channel::Consensus, proposal.clone());
+                send_message(peer, &proposal);
             }
         };
         publish(&self.crowd);

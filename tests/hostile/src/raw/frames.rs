@@ -6,11 +6,15 @@ use libp2p::{
     futures::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
     request_response,
 };
-use p2p::{PROTOCOL_VERSION, REQUEST_BYTES_MAX};
+use node_network::Needs;
+use p2p::{NAME_VERSION, REQUEST_BYTES_MAX};
 use std::{future::pending, io};
 
-/// The gossip protocol. Here its streams are used like those of requests.
+/// The protocols of gossip and of direct streams. Here their streams are used like those of requests.
 pub const GOSSIP: &str = "/meshsub/1.1.0";
+pub const DIRECT: &str = "/tintype/direct/1";
+/// The kind of a greeting's frame on a direct stream.
+const GREETING: u8 = 1;
 
 /// Data that is written to a stream or read from it.
 #[derive(Clone, Debug)]
@@ -19,8 +23,8 @@ pub enum Frame {
     Complete(Vec<u8>),
     /// A request of the largest size without its last byte.
     Unfinished,
-    /// A subscription to all gossip of a chain.
-    Subscription(ChainId),
+    /// The first bytes of a stream that then stays open.
+    Opening(Vec<u8>),
 }
 
 /// Encodes frames like the network crate: the length in four big-endian bytes, then the content.
@@ -51,7 +55,7 @@ impl request_response::Codec for FrameCodec {
         T: AsyncRead + Unpin + Send,
     {
         match protocol.as_ref() {
-            GOSSIP => pending().await,
+            name if name == GOSSIP || name.starts_with(DIRECT) => pending().await,
             _ => read(io).await,
         }
     }
@@ -81,8 +85,8 @@ impl request_response::Codec for FrameCodec {
                 io.flush().await?;
                 pending().await
             }
-            Frame::Subscription(chain) => {
-                io.write_all(&subscription(&chain)).await?;
+            Frame::Opening(bytes) => {
+                io.write_all(&bytes).await?;
                 io.flush().await?;
                 pending().await
             }
@@ -100,23 +104,28 @@ impl request_response::Codec for FrameCodec {
     {
         match frame {
             Frame::Complete(bytes) => write(io, &bytes).await,
-            Frame::Unfinished | Frame::Subscription(_) => pending().await,
+            Frame::Unfinished | Frame::Opening(_) => pending().await,
         }
     }
 }
 
-/// Encodes a gossip message in Protocol Buffers. It subscribes to each channel and joins its mesh.
-fn subscription(chain: &ChainId) -> Vec<u8> {
+/// Encodes the first frame of a direct stream. Eight zeros name the process.
+pub fn greeting(needs: &Needs) -> Vec<u8> {
+    let content = [vec![0; 8], needs.encode()].concat();
+    let length = (content.len() as u32).to_be_bytes();
+    [&[GREETING][..], &length, &content].concat()
+}
+
+/// Encodes a gossip message in Protocol Buffers. It subscribes to attestations and joins their mesh.
+pub fn subscription(chain: &ChainId) -> Vec<u8> {
     let (mut rpc, mut control) = (Vec::new(), Vec::new());
-    for channel in ["consensus", "transactions", "attestations"] {
-        let topic = format!("tintype/{PROTOCOL_VERSION}/{chain}/{channel}");
-        let mut subscribe = vec![8, 1];
-        field(&mut subscribe, 2, topic.as_bytes());
-        field(&mut rpc, 1, &subscribe);
-        let mut graft = Vec::new();
-        field(&mut graft, 1, topic.as_bytes());
-        field(&mut control, 3, &graft);
-    }
+    let topic = format!("tintype/{NAME_VERSION}/{chain}/attestations");
+    let mut subscribe = vec![8, 1];
+    field(&mut subscribe, 2, topic.as_bytes());
+    field(&mut rpc, 1, &subscribe);
+    let mut graft = Vec::new();
+    field(&mut graft, 1, topic.as_bytes());
+    field(&mut control, 3, &graft);
     field(&mut rpc, 3, &control);
     let mut frame = Vec::new();
     number(&mut frame, rpc.len());

@@ -1,5 +1,5 @@
-//! Peers that implement the protocol themselves, to do what the project's network crate does not allow: subscribe to gossip without reading
-//! it, leave requests unfinished, and report peers that do not exist.
+//! Peers that implement the protocol themselves, to do what the project's network crate does not allow: ask for messages without reading
+//! them, leave requests unfinished, and report peers that do not exist.
 
 #![allow(
     unreachable_code,
@@ -22,7 +22,8 @@ use libp2p::{
     swarm::{ConnectionId, NetworkBehaviour, SwarmEvent, dial_opts::DialOpts},
     tcp, yamux,
 };
-use p2p::{PROTOCOL_VERSION, Payload, Request, Response};
+use node_network::Needs;
+use p2p::{NAME_VERSION, PEER_PROTOCOL, Payload, Request, Response};
 use serde::{Deserialize, Serialize};
 use std::{net::Ipv4Addr, time::Duration};
 
@@ -37,8 +38,8 @@ const REQUEST_BYTES_MAX: usize = 1 << 20;
 /// What a raw peer does wrong.
 #[derive(Clone, Debug, Default)]
 pub struct Misbehavior {
-    /// It subscribes to all gossip and never reads it.
-    pub ignores_gossip: bool,
+    /// It asks for these messages and subscribes to gossip, and never reads either.
+    pub unread: Option<Needs>,
     /// Number of requests to each node that it never finishes.
     pub unfinished_requests: usize,
     /// The addresses that it reports when a node asks for its peers.
@@ -48,9 +49,11 @@ pub struct Misbehavior {
 impl Misbehavior {
     /// Sends what a new connection gets.
     fn begin(&self, behaviour: &mut Behaviour, peer: &PeerId, chain: ChainId) {
-        if self.ignores_gossip {
-            let subscription = Frame::Subscription(chain);
+        if let Some(needs) = &self.unread {
+            let subscription = Frame::Opening(frames::subscription(&chain));
             behaviour.gossip.send_request(peer, subscription);
+            let greeting = Frame::Opening(frames::greeting(needs));
+            behaviour.direct.send_request(peer, greeting);
         }
         for _ in 0..self.unfinished_requests {
             behaviour.requests.send_request(peer, Frame::Unfinished);
@@ -82,6 +85,7 @@ struct Behaviour {
     ping: ping::Behaviour,
     identify: identify::Behaviour,
     gossip: request_response::Behaviour<FrameCodec>,
+    direct: request_response::Behaviour<FrameCodec>,
     requests: request_response::Behaviour<FrameCodec>,
 }
 
@@ -105,7 +109,7 @@ impl Peer {
         let chain = scene.testnet.genesis()?.chain_id();
         let addresses = addresses(&scene.runtime, source, nodes)?;
         let _tokio = scene.runtime.enter();
-        let swarm = swarm(&chain)?;
+        let swarm = swarm(&chain, misbehavior.unread.is_some())?;
         Ok(Self(scene.runtime.spawn(live(
             swarm,
             chain,
@@ -115,25 +119,30 @@ impl Peer {
     }
 }
 
-fn swarm(chain: &ChainId) -> Result<Swarm<Behaviour>> {
+fn swarm(chain: &ChainId, has_direct_streams: bool) -> Result<Swarm<Behaviour>> {
     let key = Keypair::generate_ed25519();
-    let spoken = format!("tintype/{PROTOCOL_VERSION}/{chain}");
-    let requests = StreamProtocol::try_from_owned(format!("/{spoken}/request"))?;
-    let streams = |protocol| {
+    let spoken = format!("tintype/{NAME_VERSION}/{chain}");
+    let requests =
+        |version| StreamProtocol::try_from_owned(format!("/tintype/{version}/{chain}/request"));
+    let direct = StreamProtocol::try_from_owned(format!("{}/{chain}", frames::DIRECT))?;
+    let streams = |protocols: Vec<StreamProtocol>| {
         let config = request_response::Config::default()
             .with_request_timeout(NEVER)
             .with_max_concurrent_streams(STREAMS_MAX);
         request_response::Behaviour::with_codec(
             FrameCodec,
-            [(protocol, ProtocolSupport::Full)],
+            protocols
+                .into_iter()
+                .map(|name| (name, ProtocolSupport::Full)),
             config,
         )
     };
     let behaviour = Behaviour {
         ping: ping::Behaviour::default(),
         identify: identify::Behaviour::new(identify::Config::new(spoken, key.public())),
-        gossip: streams(StreamProtocol::new(frames::GOSSIP)),
-        requests: streams(requests),
+        gossip: streams(vec![StreamProtocol::new(frames::GOSSIP)]),
+        direct: streams(Vec::from_iter(has_direct_streams.then_some(direct))),
+        requests: streams(vec![requests(NAME_VERSION)?, requests(PEER_PROTOCOL)?]),
     };
     let streams = || {
         let mut config = yamux::Config::default();

@@ -1,6 +1,7 @@
 //! What a malicious validator signs: votes, proposals, valid and invalid blocks, and transactions of its own account.
 
-use super::{Head, Validator, replica_thread::now};
+use super::{Head, Validator, lock, replica_thread::now};
+use crate::{direct, pause::wait_until};
 use ledger::{
     block::{Header, transaction_ids_hash},
     certificate::{BlockProposal, SignedContent, Vote, VoteKind},
@@ -15,11 +16,13 @@ use ledger::{
     untrusted::Untrusted,
 };
 use node::replica::message::{CompactBlock, Message, SignedProposal, SignedVote};
-use p2p::Channel;
+use p2p::Bulk;
 use std::{sync::atomic::Ordering, time::Duration};
 
 /// Number of transactions in one of its envelopes. Small, so that large transactions fit, too.
 const ENVELOPE_TRANSACTIONS: usize = 4;
+/// How long the nodes may take to acknowledge an envelope.
+const ACKNOWLEDGE_LIMIT: Duration = Duration::from_secs(2);
 
 pub fn random_bytes() -> [u8; 32] {
     let mut bytes = [0; 32];
@@ -176,8 +179,8 @@ impl Validator {
         signed.verify(&self.chain).expect("it has just been signed")
     }
 
-    /// Gossips transactions, so that all nodes have them in their mempools.
-    pub fn gossip(&self, transactions: &[VerifiedTransaction]) {
+    /// Sends transactions, so that all nodes have them in their mempools.
+    pub fn send_transactions(&self, transactions: &[VerifiedTransaction]) {
         for part in transactions.chunks(ENVELOPE_TRANSACTIONS) {
             let sequence = self.envelopes.fetch_add(1, Ordering::Relaxed);
             let signed = part
@@ -186,16 +189,14 @@ impl Validator {
                 .collect();
             let number = (u64::MAX / 2, sequence);
             let envelope = Envelope::seal(&self.key, &self.chain, number, Height(0), signed);
-            let bytes = codec::encode(&envelope);
-            while self
-                .network
-                .publish(Channel::Transactions, bytes.clone())
-                .is_err()
-            {
-                crate::pause::pause(Duration::from_millis(5));
-            }
-            // Gives the peers time, so that their queues do not overflow.
-            crate::pause::pause(Duration::from_millis(3));
+            direct::send_envelope(&self.network, codec::encode(&envelope));
+            direct::send_bulk(&self.network, Bulk::Probe(sequence));
+            // A stream drops the oldest envelopes if too many wait. A stopped node never answers.
+            let _ = wait_until("the nodes have the envelope", ACKNOWLEDGE_LIMIT, || {
+                let acknowledged = lock(&self.acknowledged);
+                let has_it = |info: &p2p::PeerInfo| acknowledged.get(&info.peer) >= Some(&sequence);
+                self.network.peers().iter().all(has_it).then_some(())
+            });
         }
     }
 }

@@ -10,6 +10,7 @@ mod replica_thread;
 pub use forge::{random_bytes, random_number, sign};
 
 use crate::{
+    direct,
     pause::wait_until,
     testnet::{Node, Testnet},
 };
@@ -27,7 +28,7 @@ use node::{
     config::Config,
     replica::{Input, message::Message},
 };
-use p2p::{Channel, Network, Response, Status};
+use p2p::{Network, Peer, Response, Status};
 use replica_thread::ReplicaThread;
 use std::{
     collections::BTreeMap,
@@ -75,6 +76,8 @@ pub struct Validator {
     claimed_status: Mutex<Option<Status>>,
     /// Number of envelopes sent.
     envelopes: AtomicU64,
+    /// The last probe that each peer has acknowledged.
+    acknowledged: Mutex<BTreeMap<Peer, u64>>,
     inputs: Sender<Input>,
     stop: AtomicBool,
 }
@@ -108,6 +111,7 @@ impl Validator {
             served: ServedTransactions::default(),
             claimed_status: Mutex::default(),
             envelopes: AtomicU64::new(0),
+            acknowledged: Mutex::default(),
             inputs,
             stop: AtomicBool::new(false),
         });
@@ -164,12 +168,9 @@ impl Validator {
         self.replace_messages(|_, message| vec![message]);
     }
 
-    /// Publishes a message. Returns whether the network accepted it.
-    pub fn publish(&self, message: &Message) -> bool {
-        let bytes = codec::encode(message);
-        self.network
-            .publish_again(Channel::Consensus, bytes)
-            .is_ok()
+    /// Sends a message to all its peers.
+    pub fn publish(&self, message: &Message) {
+        direct::send_message(&self.network, message);
     }
 
     /// From now on also sends these transactions to peers on request.

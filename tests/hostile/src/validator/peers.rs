@@ -1,7 +1,7 @@
-//! The connections of a malicious validator: gossip and requests, so that its replica can follow the chain.
+//! The connections of a malicious validator: direct streams and requests, so that its replica can follow the chain.
 
-use super::{Validator, lock};
-use crate::hostile_peers::HEAD_BYTES_MAX;
+use super::{Validator, lock, replica_thread::now};
+use crate::{direct, hostile_peers::HEAD_BYTES_MAX};
 use ledger::{
     block::{CertifiedHeader, CommittedBlock},
     codec,
@@ -12,9 +12,10 @@ use ledger::{
     units::Height,
     untrusted::Untrusted,
 };
-use node::replica::{Input, message::Message};
+use node::replica::Input;
+use node_network::{Heartbeat, Needs, Packet};
 use p2p::{Channel, Delivery, Event, Peer, Reply, Request, Response, Status, Verdict};
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::mpsc::Receiver;
 
 const ASK_HEADS_EVERY: Duration = Duration::from_secs(1);
@@ -23,15 +24,23 @@ const BLOCKS_AT_ONCE: u32 = 64;
 /// Handles network events until the network stops.
 pub async fn serve(validator: Arc<Validator>, mut events: Receiver<Event>) {
     let mut heads = tokio::time::interval(ASK_HEADS_EVERY);
+    let mut links = validator.network.links();
+    links.mark_changed();
+    let mut greeted = BTreeMap::new();
     loop {
         tokio::select! {
+            Ok(()) = links.changed() => greet(&validator, &mut greeted),
             event = events.recv() => match event {
-                Some(Event::Delivered(gossip)) => handle_gossip(&validator, gossip),
+                Some(Event::Delivered(delivery)) => handle_delivery(&validator, delivery),
                 Some(Event::Request { request, reply, .. }) => answer(&validator, request, reply),
+                Some(Event::Acknowledged { peer, probe }) => {
+                    lock(&validator.acknowledged).insert(peer, probe);
+                }
                 Some(_) => {}
                 None => return,
             },
             _ = heads.tick() => {
+                send_heartbeat(&validator);
                 for info in validator.network.peers() {
                     tokio::spawn(ask_head(Arc::clone(&validator), info.peer));
                 }
@@ -40,19 +49,50 @@ pub async fn serve(validator: Arc<Validator>, mut events: Receiver<Event>) {
     }
 }
 
-fn handle_gossip(validator: &Validator, gossip: Delivery) {
-    let input = match gossip.channel {
-        Channel::Consensus => Message::decode(&gossip.data).ok().map(|message| {
-            let from = gossip.from.public_key();
-            Input::Message { from, message }
-        }),
-        Channel::Transactions => transactions(validator, &gossip.data),
+/// Asks each peer for its own messages. `greeted` has the number of each peer's last stream.
+fn greet(validator: &Validator, greeted: &mut BTreeMap<Peer, u64>) {
+    let links = validator.network.links().borrow().clone();
+    for link in links {
+        if let Some(stream) = link.direct
+            && greeted.insert(link.peer, stream.serial) != Some(stream.serial)
+        {
+            let needs = Needs {
+                signers: [(link.peer.public_key().address(), 0)].into(),
+                ..Needs::default()
+            };
+            let _ = validator.network.set_greeting(&stream, &needs.encode());
+        }
+    }
+}
+
+/// A node asks for the status of a peer whose heartbeat claims that it is ahead.
+fn send_heartbeat(validator: &Validator) {
+    let status = status(validator);
+    let heartbeat = Heartbeat {
+        height: status.height,
+        earliest_block: status.earliest_block,
+        clock: now().unix,
+        ..Heartbeat::default()
+    };
+    direct::send_packet(&validator.network, &Packet::Heartbeat(heartbeat));
+}
+
+fn handle_delivery(validator: &Validator, delivery: Delivery) {
+    let input = match delivery.channel {
+        Channel::Consensus => match Packet::decode(&delivery.data) {
+            Ok(Packet::Message(message)) => {
+                let from = delivery.from.public_key();
+                Some(Input::Message { from, message })
+            }
+            _ => None,
+        },
+        Channel::Transactions => transactions(validator, &delivery.data),
         Channel::Attestations => None,
     };
     // All nodes of the testnet are connected to each other, so nothing has to be forwarded.
     validator
         .network
-        .verdict(gossip.id, gossip.from, Verdict::Ignore);
+        .verdict(delivery.id, delivery.from, Verdict::Keep);
     if let Some(input) = input {
         let _ = validator.inputs.send(input);
     }
@@ -70,32 +110,34 @@ fn transactions(validator: &Validator, data: &[u8]) -> Option<Input> {
         .map(Untrusted::new)
         .collect();
     let verified = verify_batch(claimed, &validator.chain).into_iter();
-    Some(Input::GossipedTransactions {
+    Some(Input::ValidatorTransactions {
         transactions: verified.flatten().collect(),
         epoch,
     })
 }
 
+fn status(validator: &Validator) -> Status {
+    if let Some(claimed) = lock(&validator.claimed_status).clone() {
+        return claimed;
+    }
+    let head = validator.head();
+    let height = head
+        .as_ref()
+        .map_or(Height::GENESIS, |head| head.state.height());
+    Status {
+        chain: validator.chain,
+        version: p2p::NAME_VERSION,
+        height,
+        earliest_block: height.next(),
+        head: head.map(|head| codec::encode(&head.certified).into()),
+        snapshots: Vec::new(),
+        evidence: None,
+    }
+}
+
 fn answer(validator: &Validator, request: Request, reply: Reply) {
     match request {
-        Request::Status => {
-            if let Some(claimed) = lock(&validator.claimed_status).clone() {
-                return reply.send(Response::Status(Box::new(claimed)));
-            }
-            let head = validator.head();
-            let height = head
-                .as_ref()
-                .map_or(Height::GENESIS, |head| head.state.height());
-            reply.send(Response::Status(Box::new(Status {
-                chain: validator.chain,
-                version: p2p::PROTOCOL_VERSION,
-                height,
-                earliest_block: height.next(),
-                head: head.map(|head| codec::encode(&head.certified).into()),
-                snapshots: Vec::new(),
-                evidence: None,
-            })));
-        }
+        Request::Status => reply.send(Response::Status(Box::new(status(validator)))),
         Request::Bodies { ids } => {
             reply.send(validator.served.answer(&ids));
         }

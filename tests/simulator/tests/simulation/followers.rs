@@ -74,18 +74,6 @@ fn followers_that_reach_only_validators_get_what_is_left() {
 }
 
 #[test]
-fn a_peer_of_an_earlier_release_does_not_slow_the_chain() {
-    for protocol in [4, 8, 9] {
-        let world = World {
-            older_peer: Some(protocol),
-            ..World::with_followers(1, 2 * MBIT)
-        };
-        let report = run(world, Load::TRANSFERS);
-        assert!(report.elapsed_ms <= 14_000, "{protocol}: {report:?}");
-    }
-}
-
-#[test]
 fn sentries_relay_at_the_pace_of_their_links() {
     for first_node in [0, 4] {
         let world = World {

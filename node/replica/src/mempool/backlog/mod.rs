@@ -1,4 +1,4 @@
-//! Decides in which order the transactions of this node's clients are gossiped, and when they are
+//! Decides in which order the transactions of this node's clients are sent to peers, and when they are
 //! announced again.
 //!
 //! A new transaction is *held* until the links have room for it. A short backlog leaves in the order
@@ -151,7 +151,7 @@ impl Backlog {
 impl Mempool {
     /// Makes the pool hold the transactions of clients until [`Self::release`] returns them.
     #[must_use]
-    pub const fn holding_for_gossip(mut self) -> Self {
+    pub const fn holding_until_released(mut self) -> Self {
         self.backlog.holds_new = true;
         self
     }

@@ -17,7 +17,7 @@ const BULK: u8 = 1;
 const OTHER: u8 = 2;
 /// It has one coin, until the bulk sender pays it.
 const POOR: u8 = 3;
-const GOSSIP: Source = Source::Gossip {
+const PEER: Source = Source::Peer {
     epoch: Height(0),
     from_validator: true,
 };
@@ -72,7 +72,7 @@ fn pool_with_backlog(source: Source, later: &[VerifiedTransaction]) -> Mempool {
 }
 
 fn pool() -> Mempool {
-    Mempool::new(Limits::default(), Height::GENESIS).holding_for_gossip()
+    Mempool::new(Limits::default(), Height::GENESIS).holding_until_released()
 }
 
 fn release(pool: &mut Mempool, bytes: u64) -> Vec<VerifiedTransaction> {
@@ -100,7 +100,7 @@ fn all_succeed(transactions: &[VerifiedTransaction]) -> bool {
 }
 
 #[test]
-fn a_payment_is_gossiped_before_the_backlog_of_another_account() {
+fn a_payment_is_sent_before_the_backlog_of_another_account() {
     let later = [transfer(POOR, 0, 8, 40), transfer(OTHER, 0, 8, 1)];
     let released = release_slowly(&mut pool_with_backlog(Source::Client, &later));
     let position = |one| released.iter().position(|other| other == one).unwrap();
@@ -186,7 +186,7 @@ fn without_a_backlog_the_order_of_acceptance_is_kept() {
     let later = [transfer(OTHER, 0, 8, 1)];
     let released = release(&mut pool_with_backlog(Source::Client, &later), u64::MAX);
     assert_eq!(released.last(), later.last());
-    let pool = pool_with_backlog(GOSSIP, &later);
+    let pool = pool_with_backlog(PEER, &later);
     let block = pool.fill(&mut Execution::new(&state()), 1000);
     assert_eq!(block.last(), later.last());
 }
@@ -202,7 +202,7 @@ fn transactions_from_before_a_restart_keep_their_order() {
 #[test]
 fn a_payment_is_proposed_before_the_backlog_of_another_account() {
     let later = [transfer(POOR, 0, 8, 40), transfer(OTHER, 0, 8, 1)];
-    let mut pool = pool_with_backlog(GOSSIP, &later);
+    let mut pool = pool_with_backlog(PEER, &later);
     let state = state();
     for _ in 0..2 {
         pool.remove_committed([], &state);
@@ -228,7 +228,7 @@ fn a_payment_does_not_fail_because_the_one_that_funds_it_did_not_fit() {
     for nonce in 0..40 {
         let signed = test_chain::signed(CHAIN, &key(BULK), nonce, 100, vec![put.clone()]);
         let large = Untrusted::new(signed).verify(&CHAIN).unwrap();
-        pool.add(large, GOSSIP, &state).unwrap();
+        pool.add(large, PEER, &state).unwrap();
     }
     let later = [
         transfer(BULK, 40, POOR, 50),
@@ -236,14 +236,14 @@ fn a_payment_does_not_fail_because_the_one_that_funds_it_did_not_fit() {
         transfer(OTHER, 0, 8, 1),
     ];
     for transaction in &later {
-        pool.add(transaction.clone(), GOSSIP, &state).unwrap();
+        pool.add(transaction.clone(), PEER, &state).unwrap();
     }
     let block = pool.fill(&mut Execution::new(&state), 100);
     assert_eq!(later.map(|one| block.contains(&one)), [false, false, true]);
 }
 
 #[test]
-fn a_held_transaction_is_in_no_block_unless_another_node_has_gossiped_it() {
+fn a_held_transaction_is_in_no_block_unless_another_node_has_sent_it() {
     let mut pool = pool();
     let state = state();
     let all = [transfer(BULK, 0, 8, 1), transfer(BULK, 1, 8, 1)];
@@ -253,7 +253,7 @@ fn a_held_transaction_is_in_no_block_unless_another_node_has_gossiped_it() {
     }
     let block = |pool: &Mempool| pool.fill(&mut Execution::new(&state), 100);
     assert!(pool.has_nothing_ready() && block(&pool).is_empty());
-    pool.add(all[0].clone(), GOSSIP, &state).unwrap();
+    pool.add(all[0].clone(), PEER, &state).unwrap();
     assert_eq!(block(&pool), all[..1]);
     assert_eq!(release(&mut pool, 1), all[1..]);
     pool.withhold(&all[1]);
@@ -268,7 +268,7 @@ fn released_transactions_of_own_clients_are_announced_ever_more_rarely() {
     let state = state();
     pool.add(transfer(BULK, 0, 8, 1), Source::Client, &state)
         .unwrap();
-    pool.add(transfer(OTHER, 0, 8, 1), GOSSIP, &state).unwrap();
+    pool.add(transfer(OTHER, 0, 8, 1), PEER, &state).unwrap();
     release(&mut pool, u64::MAX);
     pool.add(transfer(POOR, 0, 8, 1), Source::Client, &state)
         .unwrap();

@@ -340,7 +340,7 @@ fn an_early_successor_does_not_pull_a_payment_before_the_one_that_funds_it() {
     };
     let (successor, funding, payment) = (pay(2, 1, 1, 1), pay(1, 0, 2, 100), pay(2, 0, 1, 50));
     let mut pool = Mempool::new(Limits::default(), Height::GENESIS);
-    let source = Source::Gossip {
+    let source = Source::Peer {
         epoch: Height::GENESIS,
         from_validator: true,
     };

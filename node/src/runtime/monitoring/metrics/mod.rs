@@ -236,10 +236,10 @@ impl NodeFigures<'_> {
             sent().map(|(kind, (_, bytes))| (kind, bytes)),
         );
         let help = "Gossip messages dropped";
-        page.counter("gossip_dropped", help, network.gossip_dropped);
+        page.counter("gossip_dropped", help, network.messages_dropped);
         let dropped = self.instruments.dropped().chain([
-            ("rate_limited", network.gossip_dropped),
-            ("slow_peer", network.gossip_slow_peer),
+            ("rate_limited", network.messages_dropped),
+            ("slow_peer", network.messages_missed),
             ("request_refused", network.requests_in_refused),
         ]);
         let dropped = dropped.map(|(reason, total)| (label("reason", reason), total));

@@ -1,4 +1,4 @@
-//! Checks gossiped transactions: verifies each envelope, and passes it to the network core and the replica.
+//! Checks the transactions of peers: verifies each envelope, and passes it to the network core and the replica.
 //!
 //! Valid envelopes cost their sender nothing, so this module decides which ones are worth checking before it verifies any signature:
 //!
@@ -179,7 +179,7 @@ fn is_admissible(transaction: &Transaction, state: &State) -> bool {
 
 /// An envelope that its origin has signed, while its transactions are verified.
 struct OpenedEnvelope {
-    gossip: Delivery,
+    delivery: Delivery,
     id: EnvelopeId,
     /// The validator that the envelope's node stands for, or else that node.
     origin: PublicKey,
@@ -189,7 +189,7 @@ struct OpenedEnvelope {
     settle: ReportAccepted,
 }
 
-/// Checks gossiped envelopes, all their transactions in one batch, and passes these to the replica.
+/// Checks envelopes, all their transactions in one batch, and passes these to the replica.
 /// A node that is far behind forwards none, since its peers may no longer be members.
 pub fn check(
     context: &GossipContext<'_>,
@@ -200,7 +200,7 @@ pub fn check(
 ) {
     // Of two copies of an envelope, the one that arrived later must be dropped.
     turns.begin.wait();
-    let opened = batch.filter_map(|gossip| open(context, filter, gossip));
+    let opened = batch.filter_map(|delivery| open(context, filter, delivery));
     let (envelopes, transactions): (Vec<_>, Vec<_>) = opened.unzip();
     drop(turns.begin);
     let verdicts = verify_sources(transactions, &context.id.chain_id);
@@ -218,10 +218,10 @@ pub fn check(
 fn open(
     context: &GossipContext<'_>,
     filter: &Arc<EnvelopeFilter>,
-    gossip: Delivery,
+    delivery: Delivery,
 ) -> Option<(OpenedEnvelope, Vec<Untrusted<SignedTransaction>>)> {
-    let dropped = |reason| context.drop_gossip(&gossip, reason);
-    let envelope = Envelope::decode(&gossip.data);
+    let dropped = |reason| context.drop_delivery(&delivery, reason);
+    let envelope = Envelope::decode(&delivery.data);
     let envelope = envelope.map_err(|_| dropped(DropReason::Malformed)).ok()?;
     let newest = context.chain.newest_state();
     let Some(state) = newest.filter(|_| context.replica.is_running()) else {
@@ -229,30 +229,24 @@ fn open(
         return None;
     };
     let claimed = envelope.claim();
-    if !gossip.id.is_direct() && context.driver.take_copy_of_direct(&claimed.signature) {
-        context
-            .network
-            .verdict(gossip.id, gossip.from, Verdict::Keep);
-        return None;
-    }
     // A false claim to be a validator is detected below, and no node forwards it.
     let origin = context.network.validator_of(&claimed.id.origin);
     let from_validator = state.next_validators().get(&origin.address()).is_some();
-    let contents_cost = contents_cost(claimed.transactions.len(), gossip.data.len());
-    let forwarder = (!from_validator).then(|| context.network.address_of(gossip.from));
+    let contents_cost = contents_cost(claimed.transactions.len(), delivery.data.len());
+    let forwarder = (!from_validator).then(|| context.network.address_of(delivery.from));
     if let Err(reason) = filter.admit(claimed, contents_cost, forwarder, &state) {
-        let from = context.network.key_of(gossip.from);
+        let from = context.network.key_of(delivery.from);
         let is_requested = context
             .driver
             .read(|core, _| core.is_source(&from, &origin));
         // A relay could repeat one envelope without end, and each copy costs a signature.
         let is_affordable = || {
-            let cost = self::contents_cost(1, gossip.data.len());
-            let address = context.network.address_of(gossip.from);
+            let cost = self::contents_cost(1, delivery.data.len());
+            let address = context.network.address_of(delivery.from);
             from == origin || filter.admits_other(address, cost, Instant::now())
         };
         if is_requested && is_affordable() {
-            skip_requested(context, &gossip, envelope, reason);
+            skip_requested(context, &delivery, envelope, reason);
         } else {
             dropped(reason);
         }
@@ -260,11 +254,8 @@ fn open(
     }
     let envelope = envelope.verify_origin(&context.id.chain_id);
     let envelope = envelope.map_err(|_| dropped(DropReason::Forged)).ok()?;
-    if gossip.id.is_direct() {
-        context.driver.remember_direct(envelope.signature);
-    }
     let filter = Arc::clone(filter);
-    let bytes = gossip.data.len();
+    let bytes = delivery.data.len();
     let settle: ReportAccepted = match forwarder {
         Some(from) => {
             Box::new(move |accepted| filter.settle_other(from, accepted, bytes, Instant::now()))
@@ -281,7 +272,7 @@ fn open(
         }
     };
     let opened = OpenedEnvelope {
-        gossip,
+        delivery,
         id: envelope.id,
         origin,
         epoch: envelope.epoch,
@@ -295,25 +286,24 @@ fn open(
 /// Drops an envelope that this node has subscribed to. Its sender is not at fault, and has not fallen behind.
 fn skip_requested(
     context: &GossipContext<'_>,
-    gossip: &Delivery,
+    delivery: &Delivery,
     envelope: Untrusted<Envelope>,
     reason: DropReason,
 ) {
     let id = envelope.claim().id;
-    let is_first_hand = id.origin == gossip.from.public_key();
+    let is_first_hand = id.origin == delivery.from.public_key();
     if !is_first_hand && envelope.verify_origin(&context.id.chain_id).is_err() {
-        return context.drop_gossip(gossip, DropReason::Forged);
+        return context.drop_delivery(delivery, DropReason::Forged);
     }
     context.instruments.count_dropped(reason);
     context
         .network
-        .verdict(gossip.id, gossip.from, Verdict::Keep);
+        .verdict(delivery.id, delivery.from, Verdict::Keep);
     context.driver.step(NetworkInput::Envelope {
-        from: context.network.key_of(gossip.from),
+        from: context.network.key_of(delivery.from),
         origin: context.network.validator_of(&id.origin),
         id,
         bytes: None,
-        by_gossip: !gossip.id.is_direct(),
     });
 }
 
@@ -324,14 +314,14 @@ fn pass_on(
     is_far_behind: bool,
 ) {
     let OpenedEnvelope {
-        gossip,
+        delivery,
         id,
         origin,
         epoch,
         from_validator,
         settle,
     } = envelope;
-    let verdict = |verdict| context.network.verdict(gossip.id, gossip.from, verdict);
+    let verdict = |verdict| context.network.verdict(delivery.id, delivery.from, verdict);
     let Ok(transactions) = verdicts.into_iter().collect::<Result<Vec<_>, _>>() else {
         // This is the fault of the origin, which has signed the envelope, and not of the peer that forwarded it.
         verdict(Verdict::Ignore);
@@ -342,21 +332,10 @@ fn pass_on(
         }
         return;
     };
-    let from = context.network.key_of(gossip.from);
-    let by_gossip = !gossip.id.is_direct();
-    let is_forwarded = by_gossip
-        && from_validator
-        && !is_far_behind
-        && context
-            .driver
-            .read(|core, _| core.forwards_envelope(&from, &origin));
-    verdict(if is_forwarded {
-        Verdict::Accept
-    } else {
-        Verdict::Keep
-    });
+    let from = context.network.key_of(delivery.from);
+    verdict(Verdict::Keep);
     let input = if from_validator {
-        Input::GossipedTransactions {
+        Input::ValidatorTransactions {
             transactions,
             epoch,
         }
@@ -375,7 +354,7 @@ fn pass_on(
     let request = ReplicaRequest::FromPeer {
         input,
         report_accepted: Some(settle),
-        permit: gossip.permit,
+        permit: delivery.permit,
     };
     if !context.replica.send(request) {
         context.instruments.count_dropped(DropReason::QueueFull);
@@ -386,8 +365,7 @@ fn pass_on(
             from,
             origin,
             id,
-            bytes: (!is_far_behind).then_some(gossip.data),
-            by_gossip,
+            bytes: (!is_far_behind).then_some(delivery.data),
         });
     }
 }

@@ -3,7 +3,7 @@
 use crate::replica::message::Message;
 use ledger::{codec, keys::PublicKey};
 use node_network::{Needs, Packet, PeerLink, Route, Transmission};
-use p2p::{Bulk, Channel, DirectLink, Fault, Link, Network, Peer};
+use p2p::{Bulk, DirectLink, Fault, Link, Network, Peer};
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
@@ -73,8 +73,6 @@ impl PeerStreams {
                 is_configured: link.is_configured,
                 stream: link.direct.as_ref().map(|direct| direct.serial),
                 needs: self.needs_of(&key, &link),
-                protocol: link.protocol,
-                receives_gossip: link.receives_gossip,
             };
             (
                 key,
@@ -139,7 +137,6 @@ impl PeerStreams {
                 number,
                 envelope,
                 range,
-                ..
             } => {
                 self.sent.add("envelope", 1, range.len());
                 Bulk::Piece {
@@ -193,15 +190,5 @@ impl PeerStreams {
                 .push_front((Arc::clone(packet), Arc::clone(&bytes)));
         }
         bytes
-    }
-
-    /// A consensus message always gets a new edition, or peers would ignore a repeated one as known.
-    pub fn publish(&mut self, to: &[PublicKey], channel: Channel, bytes: Vec<u8>) {
-        self.sent.add("gossipsub", to.len(), bytes.len());
-        let to = to.iter().filter_map(|key| self.peer(key)).collect();
-        let is_repeated = channel == Channel::Consensus;
-        if let Err(error) = self.network.publish_to(to, channel, bytes, is_repeated) {
-            tracing::warn!(%error, %channel, "cannot gossip a message");
-        }
     }
 }

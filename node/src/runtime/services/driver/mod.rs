@@ -13,18 +13,14 @@ use crate::{
     runtime::{chain_view::ChainView, lock},
     tasks,
 };
-use ledger::{
-    codec,
-    hash::ChainId,
-    keys::{SecretKey, Signature},
-};
+use ledger::{hash::ChainId, keys::SecretKey};
 use links::PeerStreams;
 use links::SentCounts;
 use node_network::{
     FetchVerdict, NetworkCore, NetworkEffect, NetworkInput, PeerLink, RequestId, Wanted,
     peers_pause,
 };
-use p2p::{Channel, Network, Peer, Response};
+use p2p::{Network, Peer, Response};
 use std::{
     collections::{BTreeSet, HashMap},
     convert::Infallible,
@@ -40,8 +36,6 @@ use tokio::{
 
 const _: () = assert!(
     node_network::BODIES_ASKED_MAX == p2p::BODIES_ASKED_MAX
-        && node_network::PACING_VERSION == p2p::PACING_VERSION
-        && node_network::RELAYING_VERSION == p2p::RELAYING_VERSION
         && node_network::GREETING_BYTES_MAX == p2p::GREETING_BYTES_MAX
 );
 
@@ -143,16 +137,6 @@ impl NetworkDriver {
             NetworkEffect::Transmit(peer, transmission) => {
                 state.streams.transmit(peer, transmission)
             }
-            NetworkEffect::PublishEnvelope(to, envelope) => {
-                state
-                    .streams
-                    .publish(&to, Channel::Transactions, envelope.to_vec())
-            }
-            NetworkEffect::PublishMessage(to, message) => {
-                state
-                    .streams
-                    .publish(&to, Channel::Consensus, codec::encode(&*message))
-            }
             NetworkEffect::AnswerTurn { ticket, bytes_max } => {
                 // Its request may have just been given up.
                 let _ = state.answers.remove(&ticket)?.send(bytes_max);
@@ -191,14 +175,6 @@ impl NetworkDriver {
 
     pub fn take_pace(&self) -> Option<Pace> {
         lock(&self.state).core.take_pace(self.started.elapsed())
-    }
-
-    pub fn remember_direct(&self, envelope: Signature) {
-        lock(&self.state).core.direct_envelopes.remember(envelope);
-    }
-
-    pub fn take_copy_of_direct(&self, envelope: &Signature) -> bool {
-        lock(&self.state).core.direct_envelopes.take_copy(envelope)
     }
 
     pub fn is_downloading(&self) -> bool {

@@ -18,9 +18,9 @@ use std::{sync::Arc, time::Duration};
 use tokio::time::{sleep, timeout};
 
 /// How much later than a proposal an envelope arrives that was sent before it.
-const GOSSIP_LAG: Duration = Duration::from_millis(2);
+const ENVELOPE_LAG: Duration = Duration::from_millis(2);
 /// The core has stopped waiting for envelopes long before this.
-const GOSSIP_WAIT_MAX: Duration = Duration::from_secs(1);
+const ENVELOPE_WAIT_MAX: Duration = Duration::from_secs(1);
 
 impl NetworkDriver {
     pub(super) async fn request(
@@ -123,17 +123,17 @@ impl NetworkDriver {
 
     /// Under load, most missing transactions are here, and wait for their signatures to be verified.
     pub(super) async fn await_envelopes(self: Arc<Self>, block: BlockHash) {
-        sleep(GOSSIP_LAG).await;
+        sleep(ENVELOPE_LAG).await;
         let envelopes = self.replica.envelopes();
         let queued = envelopes.queued();
         let handled = async {
             while envelopes.checked() < queued {
-                sleep(GOSSIP_LAG).await;
+                sleep(ENVELOPE_LAG).await;
             }
             // This request waits behind the envelopes in the replica's queue.
             self.replica.transactions(Vec::new(), false).await
         };
-        if timeout(GOSSIP_WAIT_MAX, handled).await.is_ok() {
+        if timeout(ENVELOPE_WAIT_MAX, handled).await.is_ok() {
             self.step(NetworkInput::EnvelopesHandled(block));
         }
     }

@@ -1,8 +1,8 @@
-//! Gossip channels and messages, and limits on how many messages may wait for the node.
+//! The messages that peers send, and limits on how many may wait for the node.
 
 use crate::{lock, peer::Peer};
-use ledger::{envelope::ENVELOPE_BYTES_MAX, hash::ChainId, validators::VALIDATORS_MAX};
-use libp2p::gossipsub::{IdentTopic, MessageId};
+use ledger::{envelope::ENVELOPE_BYTES_MAX, validators::VALIDATORS_MAX};
+use libp2p::gossipsub::MessageId;
 use std::{
     collections::HashMap,
     fmt,
@@ -10,33 +10,26 @@ use std::{
     time::Instant,
 };
 
-/// The number of bytes after the payload that contain the edition. It distinguishes repeated publications of the same
-/// payload.
-pub(crate) const EDITION_BYTES: usize = 4;
-/// The edition of the first publication. Only consensus messages can have others.
-pub(crate) const FIRST_EDITION: [u8; EDITION_BYTES] = [0; EDITION_BYTES];
-
-/// A gossip channel. Each has its own topic, size limit and queue limit, so that a flood on one channel does not affect
+/// A kind of message. Each has its own size limit and queue limit, so that a flood on one channel does not affect
 /// the others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Channel {
-    /// Proposals, votes, certificates.
+    /// Proposals, votes, certificates and the other packets of a direct stream.
     Consensus,
-    /// Transactions in their envelopes.
+    /// Transactions in their envelopes, on a direct stream.
     Transactions,
-    /// Attested state roots.
+    /// Attested state roots, by gossip.
     Attestations,
 }
 
 impl Channel {
-    pub const ALL: [Self; 3] = [Self::Consensus, Self::Transactions, Self::Attestations];
-
     pub const fn bytes_max(self) -> usize {
         match self {
             // Enough for the transaction ids of the largest block.
             Self::Consensus => 4 << 20,
             Self::Transactions => ENVELOPE_BYTES_MAX,
-            Self::Attestations => 1 << 20,
+            // An attestation has 136 bytes.
+            Self::Attestations => 4 << 10,
         }
     }
 
@@ -52,41 +45,9 @@ impl Channel {
         };
         Load { messages, bytes }
     }
-
-    const fn name(self) -> &'static str {
-        match self {
-            Self::Consensus => "consensus",
-            Self::Transactions => "transactions",
-            Self::Attestations => "attestations",
-        }
-    }
-
-    pub(crate) fn topic(self, chain: &ChainId) -> IdentTopic {
-        let version = crate::PROTOCOL_VERSION;
-        IdentTopic::new(format!("tintype/{version}/{chain}/{}", self.name()))
-    }
 }
 
-impl fmt::Display for Channel {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.name())
-    }
-}
-
-/// Computes gossipsub's id of a message: the hash of its topic and content. Sender and receivers compute it themselves,
-/// so nobody can send a false id.
-pub(crate) fn message_id(topic: &str, data: &[u8]) -> MessageId {
-    let topic_bytes = topic.len() as u64;
-    let digest = ledger::sha256::digest(&[
-        b"tintype gossip",
-        &topic_bytes.to_be_bytes(),
-        topic.as_bytes(),
-        data,
-    ]);
-    MessageId::new(&digest)
-}
-
-/// Identifies a publication on its channel.
+/// Identifies a received message.
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub struct DeliveryId {
     /// `None` for a message on a direct stream.
@@ -96,11 +57,11 @@ pub struct DeliveryId {
 }
 
 impl DeliveryId {
-    pub(crate) fn new(id: &MessageId, channel: Channel, bytes: usize) -> Option<Self> {
+    pub(crate) fn attestation(id: &MessageId, bytes: usize) -> Option<Self> {
         let hash = Some(id.0.as_slice().try_into().ok()?);
         Some(Self {
             hash,
-            channel,
+            channel: Channel::Attestations,
             bytes,
         })
     }
@@ -111,11 +72,6 @@ impl DeliveryId {
             channel,
             bytes,
         }
-    }
-
-    /// Whether the message has come on a direct stream.
-    pub const fn is_direct(&self) -> bool {
-        self.hash.is_none()
     }
 
     pub(crate) fn to_message_id(self) -> Option<MessageId> {
@@ -137,7 +93,7 @@ impl fmt::Debug for DeliveryId {
 #[derive(Debug)]
 pub struct Delivery {
     pub channel: Channel,
-    /// The peer that forwarded the message. The content names the author.
+    /// The peer that sent or forwarded the message. The content names the author.
     pub from: Peer,
     /// Identifies the message in the verdict.
     pub id: DeliveryId,
@@ -147,10 +103,10 @@ pub struct Delivery {
     pub permit: DeliveryPermit,
 }
 
-/// The node's decision about a gossip message.
+/// The node's decision about a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// The message is valid and new. Forward it.
+    /// The message is valid and new. Forward it if it has come by gossip.
     Accept,
     /// The message is valid and new, and all peers get it in another way. Do not forward it.
     Keep,

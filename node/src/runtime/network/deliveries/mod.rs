@@ -1,11 +1,8 @@
-//! Checks gossip on threads of its own, forwards it if it is valid, and passes it to the replica.
+//! Checks the messages of peers on threads of its own, and passes valid ones to the network core and the replica.
 //!
 //! Each channel has its own queue and threads, so a vote never waits behind a transaction. Messages that do not fit into a queue are
 //! ignored; they are sent again. A message keeps its permit from the network until the replica has processed it. So the messages that
 //! wait anywhere in this node are bounded, in total and for each peer.
-//!
-//! If an overloaded node drops a consensus message that a follower has forwarded, it also ignores the
-//! author's own copy. The message then arrives when the author resends it, after five seconds or more.
 //!
 //! # Trust
 //!
@@ -31,7 +28,7 @@ use crate::runtime::{
 };
 use consensus::MessageChecker;
 use ledger::envelope::Attestation;
-use p2p::{Channel, Delivery, VERDICT_TIMEOUT, Verdict};
+use p2p::{Channel, Delivery, Verdict};
 use std::{
     convert::Infallible,
     io,
@@ -44,21 +41,21 @@ const CONSENSUS_WAITING_MAX: usize = 2048;
 const TRANSACTIONS_WAITING_MAX: usize = 4096;
 const ATTESTATIONS_WAITING_MAX: usize = 1024;
 /// How long a consensus message waits for the replica while the node starts. Older messages are ignored. This leaves room for messages
-/// from the end of a long start, and each verdict arrives before the network has forgotten the message.
+/// from the end of a long start.
 /// So validators with tens of millions of entries on unequal machines may need a second round for the first block.
-const WAIT_FOR_REPLICA_MAX: Duration = VERDICT_TIMEOUT.saturating_sub(Duration::from_secs(3));
+const WAIT_FOR_REPLICA_MAX: Duration = Duration::from_secs(3);
 /// The bytes of the messages that a thread takes at once if they wait. Their signatures are verified
 /// in one batch: about 2,000 transactions, or 100 votes.
 const ENVELOPES_BATCH_BYTES: usize = 400 << 10;
 const CONSENSUS_BATCH_BYTES: usize = 16 << 10;
 
-pub struct GossipThreads {
+pub struct DeliveryThreads {
     consensus: WorkQueue<Delivery>,
     transactions: WorkQueue<Delivery>,
     attestations: WorkQueue<Delivery>,
 }
 
-impl GossipThreads {
+impl DeliveryThreads {
     /// Starts the threads. Consensus messages wait for a limited time until the other end of `replica_starts` is dropped, which happens
     /// when the replica is about to run. When validators start together, one is the first, and those that start a moment later must not
     /// lose the messages that it sends only once.
@@ -74,7 +71,7 @@ impl GossipThreads {
         let check_votes = move |batch: Vec<Delivery>, _| {
             let waited = batch
                 .first()
-                .map(|gossip| gossip.permit.arrived_at.elapsed())
+                .map(|delivery| delivery.permit.arrived_at.elapsed())
                 .unwrap_or_default();
             // Returns at once when the other end of the channel was dropped: the replica runs.
             let _ = replica_starts.recv_timeout(WAIT_FOR_REPLICA_MAX.saturating_sub(waited));
@@ -90,8 +87,8 @@ impl GossipThreads {
         };
         let check_attestations = move |batch: Vec<Delivery>, _| {
             if let Some(services) = attestation_service.upgrade() {
-                for gossip in &batch {
-                    check_attestation(&services.gossip_context(), &services.alarms, gossip);
+                for delivery in &batch {
+                    check_attestation(&services.gossip_context(), &services.alarms, delivery);
                 }
             }
         };
@@ -114,7 +111,7 @@ impl GossipThreads {
         let limits = |waiting_max, batch_max| QueueLimits {
             waiting_max,
             batch_max,
-            weight: |gossip: &Delivery| gossip.data.len(),
+            weight: |delivery: &Delivery| delivery.data.len(),
         };
         let consensus = limits(CONSENSUS_WAITING_MAX, CONSENSUS_BATCH_BYTES);
         let transactions = limits(TRANSACTIONS_WAITING_MAX, ENVELOPES_BATCH_BYTES);
@@ -128,55 +125,55 @@ impl GossipThreads {
     }
 
     /// Queues a message to be checked. If there is no room, it is ignored.
-    pub fn enqueue(&self, context: &GossipContext<'_>, gossip: Delivery) {
-        let channel = gossip.channel;
+    pub fn enqueue(&self, context: &GossipContext<'_>, delivery: Delivery) {
+        let channel = delivery.channel;
         let left_out = match channel {
-            Channel::Consensus => self.consensus.enqueue(gossip),
+            Channel::Consensus => self.consensus.enqueue(delivery),
             Channel::Transactions => {
-                let queued = self.transactions.enqueue(gossip);
+                let queued = self.transactions.enqueue(delivery);
                 queued.map(|()| context.replica.envelopes().record_queued())
             }
-            Channel::Attestations => self.attestations.enqueue(gossip),
+            Channel::Attestations => self.attestations.enqueue(delivery),
         };
-        if let Err(gossip) = left_out {
-            context.drop_gossip(&gossip, DropReason::QueueFull);
+        if let Err(delivery) = left_out {
+            context.drop_delivery(&delivery, DropReason::QueueFull);
         }
     }
 }
 
 /// Checks an attested state root. Only validators' attestations count, since anybody can create keys at no cost. Each validator may
 /// attest one root for each height, so that it cannot make others check and forward more.
-fn check_attestation(context: &GossipContext<'_>, alarms: &Alarms, gossip: &Delivery) {
-    let Ok(attestation) = Attestation::decode(&gossip.data) else {
-        return context.drop_gossip(gossip, DropReason::Malformed);
+fn check_attestation(context: &GossipContext<'_>, alarms: &Alarms, delivery: &Delivery) {
+    let Ok(attestation) = Attestation::decode(&delivery.data) else {
+        return context.drop_delivery(delivery, DropReason::Malformed);
     };
     let Attestation { claim, node, .. } = attestation.claim();
     let node = *node;
     let height = claim.height;
     let chain = context.chain;
     if !chain.is_validator(&node) {
-        return context.drop_gossip(gossip, DropReason::UnknownSigner);
+        return context.drop_delivery(delivery, DropReason::UnknownSigner);
     }
     let forward = || {
         let network = context.network;
         let receivers = context
             .driver
             .read(|core, _| core.attestation_receivers(&node));
-        if receivers.is_empty() && network.key_of(gossip.from) == node {
-            return network.verdict(gossip.id, gossip.from, Verdict::Keep);
+        if receivers.is_empty() && network.key_of(delivery.from) == node {
+            return network.verdict(delivery.id, delivery.from, Verdict::Keep);
         }
         let peers = receivers.iter().filter_map(|key| network.peer_of(key));
-        network.accept_and_forward(gossip.id, gossip.from, peers.collect());
+        network.accept_and_forward(delivery.id, delivery.from, peers.collect());
     };
     // Nodes behind this one may have missed it. Gossip's duplicate cache bounds the rate of repeats.
     if chain.may_repeat_divergence(attestation.claim()) {
         return forward();
     }
     if !chain.needs_attestation(&node, height) {
-        return context.drop_gossip(gossip, DropReason::Superfluous);
+        return context.drop_delivery(delivery, DropReason::Superfluous);
     }
     let Ok(attestation) = attestation.verify(&context.id.chain_id) else {
-        return context.drop_gossip(gossip, DropReason::Forged);
+        return context.drop_delivery(delivery, DropReason::Forged);
     };
     forward();
     chain.record_attestation(attestation, alarms);

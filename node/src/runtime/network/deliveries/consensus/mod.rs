@@ -1,4 +1,4 @@
-//! Checks consensus messages, from direct streams and from gossip. Valid ones go to the router,
+//! Checks the consensus messages of direct streams. Valid ones go to the router,
 //! which relays them, and to the replica.
 
 use crate::{
@@ -34,40 +34,35 @@ pub(super) fn check(
     on_heartbeat: impl Fn(Peer, &Heartbeat),
 ) {
     let messages: Vec<_> = batch
-        .filter_map(|gossip| decode(context, gossip, &on_heartbeat))
+        .filter_map(|delivery| decode(context, delivery, &on_heartbeat))
         .collect();
     if let Some(state) = context.chain.newest_state() {
         let all = messages.iter().map(|(_, message)| message);
         checker.verify_together(all, &ChainPosition::of(context, &state));
     }
-    for (gossip, message) in messages {
-        pass_on(context, checker, gossip, message);
+    for (delivery, message) in messages {
+        pass_on(context, checker, delivery, message);
     }
 }
 
 /// Also handles the packets that are no consensus messages.
 fn decode(
     context: &GossipContext<'_>,
-    gossip: Delivery,
+    delivery: Delivery,
     on_heartbeat: impl Fn(Peer, &Heartbeat),
 ) -> Option<(Delivery, Message)> {
-    let packet = if gossip.id.is_direct() {
-        Packet::decode(&gossip.data)
-    } else {
-        Message::decode(&gossip.data).map(Packet::Message)
-    };
-    match packet {
-        Ok(Packet::Message(message)) => return Some((gossip, message)),
+    match Packet::decode(&delivery.data) {
+        Ok(Packet::Message(message)) => return Some((delivery, message)),
         Ok(packet) => {
             if let Packet::Heartbeat(heartbeat) = &packet {
-                on_heartbeat(gossip.from, heartbeat);
+                on_heartbeat(delivery.from, heartbeat);
             }
             context.driver.step(NetworkInput::Packet {
-                from: context.network.key_of(gossip.from),
+                from: context.network.key_of(delivery.from),
                 packet,
             });
         }
-        Err(_) => context.drop_gossip(&gossip, DropReason::Malformed),
+        Err(_) => context.drop_delivery(&delivery, DropReason::Malformed),
     }
     None
 }
@@ -75,17 +70,17 @@ fn decode(
 fn pass_on(
     context: &GossipContext<'_>,
     checker: &mut MessageChecker,
-    gossip: Delivery,
+    delivery: Delivery,
     message: Message,
 ) {
     let newest = context.chain.newest_state();
     let Some(state) = newest.filter(|_| context.replica.is_running()) else {
-        return context.drop_gossip(&gossip, DropReason::NotReady);
+        return context.drop_delivery(&delivery, DropReason::NotReady);
     };
-    let from = context.network.key_of(gossip.from);
+    let from = context.network.key_of(delivery.from);
     let timing = match checker.check(&message, from, &ChainPosition::of(context, &state)) {
         Ok(timing) => timing,
-        Err(reason) => return context.drop_gossip(&gossip, reason),
+        Err(reason) => return context.drop_delivery(&delivery, reason),
     };
     if timing != MessageTiming::FarAhead {
         context.driver.step(NetworkInput::Packet {
@@ -97,17 +92,16 @@ fn pass_on(
             context.absence.record_vote(vote, is_direct);
         }
     }
-    // A verdict wakes the network's thread. For a direct message it is only credit, which a
-    // validator does not need.
-    if !gossip.id.is_direct() || state.next_validators().get(&from.address()).is_none() {
+    // A verdict wakes the network's thread. Here it is only credit, which a validator does not need.
+    if state.next_validators().get(&from.address()).is_none() {
         context
             .network
-            .verdict(gossip.id, gossip.from, timing.verdict());
+            .verdict(delivery.id, delivery.from, timing.verdict());
     }
     let request = ReplicaRequest::FromPeer {
         input: Input::Message { from, message },
         report_accepted: None,
-        permit: gossip.permit,
+        permit: delivery.permit,
     };
     if !context.replica.send(request) {
         context.instruments.count_dropped(DropReason::QueueFull);
@@ -128,7 +122,6 @@ enum MessageTiming {
 impl MessageTiming {
     const fn verdict(self) -> Verdict {
         match self {
-            // The network core relays it, and not gossipsub.
             Self::InTime => Verdict::Keep,
             Self::Late | Self::FarAhead => Verdict::Ignore,
         }

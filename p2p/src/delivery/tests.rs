@@ -1,19 +1,10 @@
-//! Tests of message ids, and of the limits on waiting messages.
+//! Tests of the limits on waiting messages.
 
 use super::*;
 use ledger::keys::SecretKey;
 
 fn peer(seed: u8) -> Peer {
     Peer::from_public_key(&SecretKey::from_seed([seed; 32]).public_key()).expect("a key")
-}
-
-#[test]
-fn an_id_names_topic_and_content() {
-    let id = message_id("a", b"bc");
-    assert_eq!(message_id("a", b"bc"), id);
-    assert_ne!(message_id("ab", b"c"), id);
-    let named = DeliveryId::new(&id, Channel::Consensus, 2).expect("32 bytes");
-    assert_eq!(named.to_message_id(), Some(id));
 }
 
 /// A peer uses up its quarter. Others still get room until the channel's limit is reached. Released permits make room again.
@@ -54,10 +45,14 @@ fn strangers_leave_room_for_the_votes_of_validators() {
 
 #[test]
 fn bytes_count_too_and_the_largest_message_fits() {
-    for channel in Channel::ALL {
+    for channel in [
+        Channel::Consensus,
+        Channel::Transactions,
+        Channel::Attestations,
+    ] {
         let limiter = DeliveryLimiter::default();
         let first = limiter.acquire(channel, peer(1), true, channel.bytes_max());
-        assert!(first.is_some(), "{channel}");
+        assert!(first.is_some(), "{channel:?}");
         let mut permits = Vec::new();
         while let Some(permit) = limiter.acquire(channel, peer(2), true, channel.bytes_max()) {
             permits.push(permit);
