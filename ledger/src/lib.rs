@@ -36,6 +36,8 @@ pub mod protocol;
 #[doc(hidden)]
 pub mod random;
 pub mod reference;
+#[cfg(feature = "schema")]
+mod schema;
 pub mod scratch;
 #[cfg(feature = "store")]
 pub mod scratch_folder;

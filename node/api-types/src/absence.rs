@@ -25,20 +25,14 @@ pub struct Absence {
 pub struct AbsentValidator {
     /// The validator's name, if it has one.
     pub name: Option<String>,
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub address: Address,
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub public_key: PublicKey,
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub power: Power,
     /// The height of its last vote; null if none was seen since the reporting node started.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub last_vote_height: Option<Height>,
     /// The first height at which its vote was missed.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub absent_since_height: Height,
     /// When its vote was first missed, in milliseconds since the Unix epoch.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub absent_since: TimestampMs,
 }
 
@@ -47,10 +41,8 @@ pub struct AbsentValidator {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct FaultTolerance {
     /// The voting power of all validators.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub total_power: Power,
     /// The voting power of the absent ones.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub absent_power: Power,
     /// How much more power may fail. Negative if so much is absent that the chain is stalled.
     pub spare_power: i64,
@@ -75,20 +67,14 @@ pub struct Outages {
 pub struct Outage {
     /// The validator's name, if it has one.
     pub name: Option<String>,
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub address: Address,
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub public_key: PublicKey,
     /// The first height at which its vote was missed.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub from_height: Height,
     /// The height at which it was seen to be back or removed; null while the outage lasts.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub to_height: Option<Height>,
     /// The beginning, in milliseconds since the Unix epoch.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub from: TimestampMs,
     /// The end, in milliseconds since the Unix epoch; null while the outage lasts.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub to: Option<TimestampMs>,
 }

@@ -22,14 +22,10 @@ pub struct Attestations {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct SignedRoot {
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub validator: PublicKey,
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub root: StateRoot,
     /// Covers the chain id, the height and the root.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub signature: Signature,
 }
 

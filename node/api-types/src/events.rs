@@ -30,21 +30,15 @@ pub enum Event {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct BlockEvent {
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// The round it was decided in.
-    #[cfg_attr(feature = "schema", schema(value_type = u32))]
     pub round: Round,
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub hash: BlockHash,
     /// The state root after the block.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub state_root: StateRoot,
     /// Address of the proposer.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub proposer: Address,
     /// The proposer's clock, in milliseconds since the Unix epoch.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub time: TimestampMs,
     /// Number of transactions in the block.
     pub transactions: u64,
@@ -53,7 +47,6 @@ pub struct BlockEvent {
     pub reports: u64,
     /// Ids of the transactions, in order. With a filter, only those that it selects.
     #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
     pub transaction_ids: Vec<TxId>,
     /// What these transactions do. Only with a filter or `?details=true`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -105,17 +98,14 @@ pub struct Alarm {
     /// or `validator_absent`. `validator_back` is no problem: it says that an absence has ended.
     /// `blocks_undone` begins a stream that continues after a height whose block a restore has replaced.
     pub alarm: String,
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// Describes the problem and what to do.
     pub message: String,
     /// The state root that this node computed or compared with, if any.
     #[serde(rename = "here")]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub own_root: Option<StateRoot>,
     /// The certified state root, or the one that the peer attests, if any.
     #[serde(rename = "theirs")]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub other_root: Option<StateRoot>,
     /// What the alarm is about: a block, a peer's key, a validator's address, or a height.
     pub subject: String,

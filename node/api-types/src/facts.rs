@@ -60,11 +60,9 @@ pub struct TransactionFacts {
     /// What the sender paid for bytes and fuel. Missing like `movements`.
     #[serde(default, deserialize_with = "reading::ignored")]
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub fee: Option<Amount>,
     /// The last height at which a pending or unknown transaction can be committed.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub last_valid: Option<Height>,
 }
 
@@ -134,7 +132,6 @@ pub enum TypedAction {
     Deploy {
         program: String,
         /// The SHA-256 of the code.
-        #[cfg_attr(feature = "schema", schema(value_type = String))]
         code_hash: Hash,
         code_bytes: usize,
     },
@@ -143,7 +140,6 @@ pub enum TypedAction {
     Call {
         program: String,
         method: String,
-        #[cfg_attr(feature = "schema", schema(value_type = u64))]
         amount: Amount,
         /// Null if there are none, or if they are not JSON. An integer beyond 64 bits is shown as a
         /// string of its digits. The `value` of the operation has them as they were sent.
@@ -155,24 +151,18 @@ pub enum TypedAction {
     /// Approves a new validator, or another voting power. Power 0 removes a validator.
     #[non_exhaustive]
     ApproveValidator {
-        #[cfg_attr(feature = "schema", schema(value_type = String))]
         public_key: PublicKey,
-        #[cfg_attr(feature = "schema", schema(value_type = u64))]
         power: Power,
         /// Null leaves its name as it is.
         name: Option<String>,
         /// The key that leaves the validators in the same step.
-        #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
         replaces: Option<PublicKey>,
     },
     #[non_exhaustive]
     ApproveFees {
-        #[cfg_attr(feature = "schema", schema(value_type = u64))]
         per_kib: Amount,
-        #[cfg_attr(feature = "schema", schema(value_type = u64))]
         per_million_fuel: Amount,
         /// The account that gets the fees.
-        #[cfg_attr(feature = "schema", schema(value_type = String))]
         collector: Address,
     },
     /// Approves an upgrade of the chain's protocol.
@@ -183,44 +173,23 @@ pub enum TypedAction {
     /// Runs a step of a transaction whose programs read too much for one block. A later block has
     /// that transaction itself.
     #[non_exhaustive]
-    Step {
-        #[cfg_attr(feature = "schema", schema(value_type = String))]
-        id: TxId,
-    },
+    Step { id: TxId },
     /// Approves that the chain becomes private, or open.
     #[non_exhaustive]
     ApproveNetwork { private: bool },
     /// Approves that a node becomes a member, or stops being one.
     #[non_exhaustive]
-    ApproveMember {
-        #[cfg_attr(feature = "schema", schema(value_type = String))]
-        public_key: PublicKey,
-        member: bool,
-    },
+    ApproveMember { public_key: PublicKey, member: bool },
     /// From now on only this key signs for the sender.
     #[non_exhaustive]
-    ReplaceKey {
-        #[cfg_attr(feature = "schema", schema(value_type = String))]
-        public_key: PublicKey,
-    },
+    ReplaceKey { public_key: PublicKey },
     /// Names the sender, because the key that has signed is not its first one.
     #[non_exhaustive]
-    SignFor {
-        #[cfg_attr(feature = "schema", schema(value_type = String))]
-        account: Address,
-    },
+    SignFor { account: Address },
     #[non_exhaustive]
-    SetSpaceOwner {
-        space: String,
-        #[cfg_attr(feature = "schema", schema(value_type = String))]
-        owner: Address,
-    },
+    SetSpaceOwner { space: String, owner: Address },
     #[non_exhaustive]
-    SetProgramOwner {
-        program: String,
-        #[cfg_attr(feature = "schema", schema(value_type = String))]
-        owner: Address,
-    },
+    SetProgramOwner { program: String, owner: Address },
     #[non_exhaustive]
     Reference { text: String },
     /// Says what the payment before it is for.

@@ -18,7 +18,6 @@ pub struct InclusionProof {
     /// The number of transactions in the block.
     pub count: u32,
     /// The outcome code, as in a block's `outcomes`.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub outcome: Code,
     /// The sibling hashes from the leaf upwards, in hex.
     pub path: String,
@@ -34,7 +33,6 @@ pub struct ReceiptPageProof {
     /// The signed transaction, in hex.
     pub transaction: String,
     pub index: u32,
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub outcome: Code,
     pub path: String,
 }

@@ -108,18 +108,15 @@ pub struct ErrorBody {
     pub help: String,
     /// With `not_found` for a transaction: no block from this height on has it. An earlier one may.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub first_height_searched: Option<Height>,
     /// The transaction that may be committed.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub id: Option<TxId>,
     /// `unknown` if the transaction may be committed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub status: Option<TransactionStatusKind>,
     /// The last height at which that transaction can be committed.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub last_valid: Option<Height>,
 }
 
@@ -139,7 +136,6 @@ pub struct Ready {
     /// Always `true`: a node that is not ready answers with an error.
     pub ready: bool,
     /// The last committed height.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
 }
 
@@ -152,10 +148,8 @@ pub struct Ready {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct StateProof {
     /// Height of the state.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// Root of the state.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub state_root: StateRoot,
     /// Whether the answering node has a certificate for this root. A client that checks the proof replaces this with its own result.
     pub verified: bool,
@@ -178,7 +172,6 @@ pub struct Account {
     #[serde(flatten)]
     pub account: ListedAccount,
     /// Nonce for the next transaction. Counts transactions that are pending on this node.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub next_nonce: Nonce,
     /// The state that this answer comes from.
     #[serde(flatten)]
@@ -203,12 +196,10 @@ pub struct Space {
     #[serde(flatten)]
     pub summary: SpaceSummary,
     /// Deposit that the owner paid.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub deposit: Amount,
     /// Size of its records in bytes.
     pub bytes: u64,
     /// Root of the subtree with the records; null if there are none.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub records_root: Option<Hash>,
     /// The state that this answer comes from.
     #[serde(flatten)]
@@ -226,7 +217,6 @@ pub struct Records {
     pub space: String,
     pub records: Vec<SpaceRecord>,
     /// Use this as `?after=`, with the same `?height=`, to get the next page; null on the last page.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub next_after: Option<Place>,
     /// The state that this answer comes from.
     #[serde(flatten)]
@@ -245,16 +235,12 @@ pub struct SpaceRecord {
     pub value: Option<String>,
     /// The value in hex.
     pub value_hex: String,
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub version: Version,
     /// Address of the account that wrote the record.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub writer: Address,
     /// Height of the block that wrote the record.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub written_at: Height,
     /// Deposit that the writer paid. It is returned when the record is deleted.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub deposit: Amount,
 }
 
@@ -277,9 +263,7 @@ impl SpaceRecord {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct LightBlock {
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub hash: BlockHash,
     #[cfg_attr(feature = "schema", schema(value_type = Object))]
     pub header: Header,
@@ -298,7 +282,6 @@ pub struct Validators {
     /// The validators, ordered by address.
     pub validators: Vec<Validator>,
     /// Sum of their voting power.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub total_power: Power,
     /// The state that this answer comes from.
     #[serde(flatten)]
@@ -321,43 +304,31 @@ pub struct ChainParameters {
 pub struct Validator {
     /// The validator's name in the genesis, if it has one.
     pub name: Option<String>,
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub address: Address,
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub public_key: PublicKey,
     /// Voting power.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub power: Power,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Block {
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub hash: BlockHash,
     /// Hash of the previous block.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub parent: BlockHash,
     /// The proposer's clock, in milliseconds since the Unix epoch.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub time: TimestampMs,
     /// The round in which the block was first proposed.
-    #[cfg_attr(feature = "schema", schema(value_type = u32))]
     pub round: Round,
     /// Address of the proposer.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub proposer: Address,
     /// State root after the block.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub state_root: StateRoot,
     /// Ids of the transactions, in order.
-    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
     pub transactions: Vec<TxId>,
     /// Outcome codes of the transactions, in the same order. The header's `transactions_root` covers the ids and outcomes.
     #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<Vec<String>>))]
     pub outcomes: Option<Vec<Code>>,
     /// The transactions with their contents. Only with `?details=true`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -407,8 +378,6 @@ fn without_receipts<'de, D: Deserializer<'de>>(
 pub struct Root {
     /// Name of the node.
     pub name: String,
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub root: StateRoot,
 }

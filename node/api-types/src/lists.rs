@@ -14,7 +14,6 @@ use serde::{Deserialize, Serialize};
 pub struct Accounts {
     pub accounts: Vec<ListedAccount>,
     /// Use this as `?after=`, with the same `?height=`, to get the next page; null on the last page.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub next_after: Option<Place>,
     /// The state that this answer comes from.
     #[serde(flatten)]
@@ -27,17 +26,13 @@ pub struct Accounts {
 pub struct ListedAccount {
     /// The account's name in the genesis, if it has one.
     pub name: Option<String>,
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub address: Address,
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub balance: Amount,
     /// Number of transactions that the account has made.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub nonce: Nonce,
     /// Number of spaces and records that the account owns.
     pub entries: u64,
     /// Deposit paid when a transfer created the account.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub deposit: Amount,
 }
 
@@ -66,7 +61,6 @@ impl ListedAccount {
 pub struct Spaces {
     pub spaces: Vec<ListedSpace>,
     /// Use this as `?after=`, with the same `?height=`, to get the next page; null on the last page.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub next_after: Option<Place>,
     /// The state that this answer comes from.
     #[serde(flatten)]
@@ -86,10 +80,8 @@ pub struct ListedSpace {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct SpaceSummary {
     /// Address of the account that created the space.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub owner: Address,
     /// Addresses of other accounts that can write to the space.
-    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
     pub writers: Vec<Address>,
     /// Number of changes made in the space so far.
     pub changes: u64,

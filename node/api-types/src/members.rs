@@ -9,12 +9,10 @@ use std::collections::BTreeMap;
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct Members {
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// Whether nodes refuse all other peers.
     pub private: bool,
     /// The public keys of the members' nodes.
-    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
     pub members: Vec<PublicKey>,
     /// Their names by their keys, as in `/v1/nodes`.
     #[serde(default)]
@@ -45,7 +43,6 @@ pub struct Peers {
 #[non_exhaustive]
 pub struct ConnectedPeer {
     /// The key of the peer's node.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub public_key: PublicKey,
     /// The other end of the connection, as a multiaddress. Empty without a token, unless both this
     /// address and the API are on loopback.
@@ -56,7 +53,6 @@ pub struct ConnectedPeer {
     /// lacks, and that gets no answers.
     pub role: String,
     /// The validator that the peer is, or stands for with a signer.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub validator: Option<PublicKey>,
     /// The version that the peer claims to run.
     pub version: Option<String>,
@@ -85,7 +81,6 @@ impl ConnectedPeer {
 #[non_exhaustive]
 pub struct SignerStatus {
     /// The node's own key, by which peers know it.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub node_key: PublicKey,
     /// `active`, `spare`, `refused` or `unreachable`.
     pub state: String,

@@ -17,12 +17,9 @@ pub struct Movement {
     /// may add kinds.
     pub kind: String,
     /// The account that pays. Null for a refund.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub from: Option<Address>,
     /// The account that receives. Null for a deposit, which its entry keeps.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub to: Option<Address>,
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub amount: Amount,
 }
 
@@ -55,14 +52,11 @@ impl Movement {
 #[non_exhaustive]
 pub struct PlacedMovement {
     /// Id of the transaction.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub id: TxId,
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// Position of the transaction in its block, from 0.
     pub index: u32,
     /// The block's time, in milliseconds since the Unix epoch.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub time: TimestampMs,
     #[serde(flatten)]
     pub movement: Movement,
@@ -98,10 +92,8 @@ pub struct AccountMovements {
     /// Use this as `?before=` to get the next page; null on the last page.
     pub next: Option<String>,
     /// The first height of the period. It is `until` + 1 if the period has no block.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub since: Height,
     /// The last height of the period.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub until: Height,
     /// Whether no later block can belong to the period: `until` was a height, or a time after which
     /// the node has a block.

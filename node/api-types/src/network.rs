@@ -27,11 +27,9 @@ pub struct NetworkNode {
     pub http: String,
     /// `None` in the lists of older testnets, and for a remote that did not answer when it was added.
     #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub public_key: Option<PublicKey>,
     /// Address of the account of this key.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub address: Option<Address>,
     /// Whether this node is connected to the other one. `None` if it does not know.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -52,9 +50,7 @@ pub struct Charts {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ChartSample {
     /// In milliseconds since the Unix epoch.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub time: TimestampMs,
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// Number of transactions committed since the sample before.
     pub transactions: u64,

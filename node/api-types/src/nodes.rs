@@ -19,10 +19,8 @@ pub struct ListedNode {
     /// the list, and null for a member that has sent no record.
     pub name: Option<String>,
     /// The node's own key, by which peers know it.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub node_key: PublicKey,
     /// The validator that the node is, or stands for with a signer.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub validator: Option<PublicKey>,
     /// The multiaddresses at which it accepts peers. Off loopback, these and `http` need a token.
     pub p2p: Vec<String>,

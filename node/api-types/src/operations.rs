@@ -20,25 +20,18 @@ use std::collections::HashMap;
 #[serde(tag = "kind", rename_all = "snake_case")]
 pub enum Operation {
     /// Transfers an amount to another account.
-    Transfer {
-        #[cfg_attr(feature = "schema", schema(value_type = String))]
-        to: Address,
-        #[cfg_attr(feature = "schema", schema(value_type = u64))]
-        amount: Amount,
-    },
+    Transfer { to: Address, amount: Amount },
     /// Creates a space, which the sender owns.
     CreateSpace {
         space: String,
         /// Accounts that can write besides the owner.
         #[serde(default)]
-        #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
         writers: Vec<Address>,
     },
     /// Replaces the writers of a space.
     SetWriters {
         space: String,
         /// Accounts that can write besides the owner.
-        #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
         writers: Vec<Address>,
     },
     /// Creates a record, or replaces its value.
@@ -54,7 +47,6 @@ pub enum Operation {
         value_hex: Option<String>,
         /// The version that the record must have; 0 if there must be none.
         #[serde(default)]
-        #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
         if_version: Option<Version>,
     },
     /// Deletes a record, and returns its deposit to whoever paid it.
@@ -64,16 +56,10 @@ pub enum Operation {
         key: RecordKey,
         /// The version that the record must have.
         #[serde(default)]
-        #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
         if_version: Option<Version>,
     },
     /// Approves a new validator, or another voting power. Power 0 removes a validator.
-    ApproveValidator {
-        #[cfg_attr(feature = "schema", schema(value_type = String))]
-        public_key: PublicKey,
-        #[cfg_attr(feature = "schema", schema(value_type = u64))]
-        power: Power,
-    },
+    ApproveValidator { public_key: PublicKey, power: Power },
     /// Approves other parameters of the chain.
     ApproveParameters {
         #[cfg_attr(feature = "schema", schema(value_type = Object))]
@@ -81,7 +67,6 @@ pub enum Operation {
     },
     /// Reports the transactions that waited with a node at a snapshot height.
     ReportWaiting {
-        #[cfg_attr(feature = "schema", schema(value_type = u64))]
         height: Height,
         /// Number of transactions on this page of the report.
         transactions: u64,
@@ -89,10 +74,7 @@ pub enum Operation {
     /// Asks all nodes to take a snapshot.
     TakeSnapshot,
     /// Lets the following operations act as another account, on a fork that allows it.
-    ActAs {
-        #[cfg_attr(feature = "schema", schema(value_type = String))]
-        account: Address,
-    },
+    ActAs { account: Address },
 }
 
 /// The key of a record. In a transaction to send, one of the two forms is enough.
@@ -178,10 +160,10 @@ impl From<&transaction::Operation> for Operation {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct TransactionContent {
     /// Address of the account that sent it. That stays the same when its key is replaced.
-    #[cfg_attr(feature = "schema", schema(value_type = String, required = false))]
+    #[cfg_attr(feature = "schema", schema(required = false))]
     pub sender: Address,
     /// The number of transactions that the sender had made before.
-    #[cfg_attr(feature = "schema", schema(value_type = u64, required = false))]
+    #[cfg_attr(feature = "schema", schema(required = false))]
     pub nonce: Nonce,
     #[cfg_attr(feature = "schema", schema(required = false))]
     pub operations: Vec<Operation>,
@@ -235,17 +217,13 @@ impl TransactionContent {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct TransactionDetail {
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub id: TxId,
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// Position in the block, from 0.
     pub index: u32,
     /// The block's time, in milliseconds since the Unix epoch.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub time: TimestampMs,
     /// `applied`, or the code that says why it failed.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub outcome: Code,
     #[serde(flatten)]
     pub content: TransactionContent,
@@ -293,10 +271,8 @@ pub struct History {
     /// Use this as `?before=` to get the next page; null on the last page.
     pub next: Option<String>,
     /// Height of the first block that the history covers.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub from_height: Height,
     /// Height of the last block that the history covers. Under load this can be older than the latest one.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub to_height: Height,
     /// The `header` and the `certificate` of each block on this page. Only with `?proof=true`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -20,9 +20,7 @@ pub struct PastHeights {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct HeightRange {
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub from: Height,
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub to: Height,
 }
 

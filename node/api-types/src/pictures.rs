@@ -24,15 +24,12 @@ pub struct PictureList {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Picture {
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// Whether every node that was expected to has reported: the validators, and those that have reported before.
     pub complete: bool,
     /// The nodes whose reports are missing or incomplete.
-    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
     pub missing: Vec<Address>,
     /// All transactions that waited anywhere.
-    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
     pub waiting: Vec<TxId>,
     /// The nodes that have reported.
     pub parts: Vec<NodePart>,
@@ -55,7 +52,6 @@ pub struct PictureTransactions {
     pub transactions: Vec<String>,
     /// Use this as `?after=` to get the next page. Missing on the last page.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub next: Option<TxId>,
 }
 
@@ -63,7 +59,6 @@ pub struct PictureTransactions {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct NodePart {
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub node: Address,
     pub is_validator: bool,
     /// The number of transactions that waited with it.

@@ -21,11 +21,9 @@ const DEPTH_MAX: usize = 120;
 #[non_exhaustive]
 pub struct Receipt {
     /// Id of the transaction.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub id: TxId,
     pub fuel: u64,
     /// What the sender paid for bytes and fuel.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub fee: Amount,
     /// What the last call returned; null if nothing.
     pub result: Value,
@@ -36,7 +34,6 @@ pub struct Receipt {
     /// Why a program failed; null if none did.
     pub error: Option<ProgramError>,
     /// Id of the transaction at the end of the block that has this receipt, and proves it. Null in a dry run.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub page: Option<TxId>,
     /// Present only if a result or an event is not shown as the program wrote it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -114,7 +111,6 @@ pub struct CallResult {
     pub program: String,
     pub result: Value,
     /// Addresses of the accounts that it paid.
-    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
     pub paid: Vec<Address>,
     /// Keys of the records that it wrote or deleted.
     pub written: Vec<String>,
@@ -260,9 +256,7 @@ pub struct QueryResult {
     pub fuel: u64,
     pub events: Vec<ProgramEvent>,
     /// Height of the state that the method has read.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub state_root: StateRoot,
     /// Why the method failed; null if it did not.
     pub error: Option<ProgramError>,

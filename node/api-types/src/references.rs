@@ -15,16 +15,12 @@ use serde::Serialize;
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[non_exhaustive]
 pub struct Reference {
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub id: TxId,
     /// The height of its block.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// The SHA-256 of its encoded operations before the reference.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub operations_hash: Hash,
     /// The sum of its payments.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub paid: Amount,
     pub record: Record,
 }

@@ -60,9 +60,7 @@ pub enum RemedyKind {
 #[non_exhaustive]
 pub struct RemedyValidator {
     pub name: String,
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub public_key: PublicKey,
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub power: Power,
 }
 
@@ -86,15 +84,12 @@ pub struct Remedy {
     pub kind: RemedyKind,
     /// The height to vote from.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub height: Option<Height>,
     /// The time of the block before that height, or the time to wait for, in Unix milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub time: Option<TimestampMs>,
     /// The node to admit or remove, the one to take over from, or the key that two nodes share.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub key: Option<PublicKey>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub validators: Vec<RemedyValidator>,

@@ -10,13 +10,10 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Snapshot {
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// Root of the state in the snapshot.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub root: StateRoot,
     /// Id of the manifest.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub manifest: Hash,
     /// Number of entries.
     pub entries: u64,
@@ -59,7 +56,6 @@ impl SnapshotList {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct FailedSnapshot {
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// The error, for people.
     pub cause: String,

@@ -7,10 +7,8 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct StateParts {
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// Root of the whole state, as this node computed it.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub state_root: StateRoot,
     /// The canonical encoding of a list of `Part`s in hex, ordered by place. Their hashes combine to the hash of the subtree.
     pub parts_hex: String,
@@ -20,10 +18,8 @@ pub struct StateParts {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct StateRange {
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// Root of the whole state, as this node computed it.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub state_root: StateRoot,
     /// The canonical encoding of a `RangeProof` in hex. It contains the entries.
     pub proof: String,

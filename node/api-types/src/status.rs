@@ -19,9 +19,7 @@ pub struct Status {
     /// Version of the binary.
     pub version: String,
     /// The node's public key.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub public_key: PublicKey,
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub chain_id: ChainId,
     pub chain_name: String,
     /// Whether the node is a validator of the next height.
@@ -31,21 +29,16 @@ pub struct Status {
     /// Whether the node follows the chain.
     pub ready: bool,
     /// The last committed height.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// Hash of the last committed block; null at genesis.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub block_hash: Option<BlockHash>,
     /// Time of the last committed block, in milliseconds since the Unix epoch; null at genesis.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub block_time: Option<TimestampMs>,
     /// State root after the last committed block; null while the node has no state yet.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub state_root: Option<StateRoot>,
     /// Transactions in the last committed block.
     pub last_block_transactions: u64,
     /// Height of the first block that the node has.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub earliest_block: Option<Height>,
     /// Progress of fetching older blocks; null on a node that does not fetch them.
     #[serde(default)]
@@ -70,11 +63,9 @@ pub struct Status {
     pub alarm: Option<String>,
     /// The first height at which another node has a different state. `tintype diff` shows the difference.
     #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub disputed: Option<Height>,
     /// The round in which validators try to agree on the next block. Each failed attempt begins a new one.
     #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(value_type = u32))]
     pub round: Round,
     /// Seconds since the last block became final, if this is longer than an idle chain pauses. `problems` says why.
     pub stands_still_seconds: Option<u64>,
@@ -92,7 +83,6 @@ pub struct Status {
     pub absence: Absence,
     /// The time on the node's clock, in milliseconds since 1970. Older programs do not give it.
     #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub clock: Option<TimestampMs>,
     /// Number of transactions in the last block that somebody has sent: all but reports of nodes
     /// and pages of receipts. It is missing until a node has committed a block since its start.

@@ -8,10 +8,8 @@ use serde::{Deserialize, Serialize};
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Backfill {
     /// The first block that the node has; null if it has none yet.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub earliest: Option<Height>,
     /// The first block that it will have in the end.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub target: Height,
     /// Whether the download waits because no peer has the next block.
     #[serde(default)]
@@ -25,7 +23,6 @@ pub struct SyncProgress {
     /// `snapshot` or `blocks`.
     pub mode: String,
     /// The height to reach.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// Number of chunks verified and stored.
     pub chunks_done: u64,
@@ -45,7 +42,6 @@ pub struct SyncProgress {
     pub peers: u64,
     /// Public keys of the nodes that sent chunks. The node's own key stands for chunks that it already had.
     #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
     pub senders: Vec<PublicKey>,
     /// Which of `senders` sent each chunk; null for a missing one. The chunks are in the order of the state. If there are many, this is an
     /// even sample of them.
@@ -60,7 +56,6 @@ pub struct Origin {
     /// `folder` (its own data), `snapshot` (fetched from peers) or `genesis` (executes every block).
     pub from: String,
     /// Height of that state.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// Explains the choice.
     pub why: String,

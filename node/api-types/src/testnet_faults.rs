@@ -48,7 +48,6 @@ pub struct SlowLink {
 #[non_exhaustive]
 pub struct ChangedBalance {
     pub node: String,
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub account: Address,
 }
 

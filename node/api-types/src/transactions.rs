@@ -30,7 +30,6 @@ pub enum TransactionStatusKind {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct TransactionAnswer {
     /// Id of the transaction; null if the bytes could not be decoded.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub id: Option<TxId>,
     pub status: TransactionStatusKind,
     /// Error code if it failed or its status is unknown, else null.
@@ -42,16 +41,12 @@ pub struct TransactionAnswer {
     pub help: Option<String>,
     /// The transaction that used the same nonce, if this one failed because of it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub replaced_by: Option<TxId>,
     /// Height of its block.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<u64>))]
     pub height: Option<Height>,
     /// Hash of its block.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub block_hash: Option<BlockHash>,
     /// State root after its block.
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub state_root: Option<StateRoot>,
     /// Its position in the block, from 0.
     pub index: Option<u32>,
@@ -148,7 +143,6 @@ pub struct PendingTransactions {
     pub total: u64,
     /// Use this as `?after=` to get the next page; null on the last page.
     #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(value_type = Option<String>))]
     pub next: Option<TxId>,
 }
 
@@ -156,7 +150,6 @@ pub struct PendingTransactions {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct DryRun {
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub id: TxId,
     /// `would_commit` or `would_fail`.
     pub status: String,

@@ -10,27 +10,22 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct Upgrade {
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub chain_id: ChainId,
     /// The last committed height.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub height: Height,
     /// The version in force at that height.
     pub protocol: u32,
     /// The highest version that the answering node supports.
     pub supports: u32,
     /// The voting power that must approve a version.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub power_needed: Power,
     /// The validators of the next block.
     pub validators: Vec<UpgradeValidator>,
     /// The addresses of the answering node and of the nodes that are connected to it.
     #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
     pub connected: Vec<Address>,
     /// Those of them that have recent blocks, and so could vote.
     #[serde(default)]
-    #[cfg_attr(feature = "schema", schema(value_type = Vec<String>))]
     pub following: Vec<Address>,
 }
 
@@ -40,9 +35,7 @@ pub struct Upgrade {
 pub struct UpgradeValidator {
     /// The validator's name in the genesis, if it has one.
     pub name: Option<String>,
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub address: Address,
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub power: Power,
     /// The version of its binary; null if it is not connected to the answering node.
     pub version: Option<String>,
@@ -58,11 +51,9 @@ pub struct UpgradeValidator {
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct UpgradeApproval {
     /// The id of its transaction.
-    #[cfg_attr(feature = "schema", schema(value_type = String))]
     pub id: TxId,
     /// The version that it approves.
     pub protocol: u32,
     /// The last height at which it counts.
-    #[cfg_attr(feature = "schema", schema(value_type = u64))]
     pub last_valid: Height,
 }
