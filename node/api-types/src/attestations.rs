@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct Attestations {
     /// At most one for each validator. A node has only those that it has received since its start.
     pub attestations: Vec<SignedRoot>,
@@ -20,7 +19,6 @@ pub struct Attestations {
 /// A validator's signed statement of its state root after a block.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct SignedRoot {
     pub validator: PublicKey,
     pub height: Height,

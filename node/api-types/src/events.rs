@@ -120,7 +120,6 @@ impl Alarm {
 /// The last block that a consumer of events has handled, written `HEIGHT:HASH:TIME`. A height alone
 /// does not show whether the chain went back. The time shows it before the chain has grown again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct EventPosition {
     pub height: Height,
     pub hash: BlockHash,

@@ -113,7 +113,6 @@ impl TransactionFacts {
 /// An action, and the operation that encodes it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct PlacedAction {
     /// Its position in `operations`, from 0.
     pub operation: usize,
@@ -128,7 +127,6 @@ pub struct PlacedAction {
 #[non_exhaustive]
 pub enum TypedAction {
     /// Creates a program, or replaces its code.
-    #[non_exhaustive]
     Deploy {
         program: String,
         /// The SHA-256 of the code.
@@ -136,7 +134,6 @@ pub enum TypedAction {
         code_bytes: usize,
     },
     /// Pays `amount` to a program, and runs a method.
-    #[non_exhaustive]
     Call {
         program: String,
         method: String,
@@ -146,10 +143,10 @@ pub enum TypedAction {
         arguments: Value,
     },
     /// Gives up the right to replace a program's code.
-    #[non_exhaustive]
-    Renounce { program: String },
+    Renounce {
+        program: String,
+    },
     /// Approves a new validator, or another voting power. Power 0 removes a validator.
-    #[non_exhaustive]
     ApproveValidator {
         public_key: PublicKey,
         power: Power,
@@ -158,7 +155,6 @@ pub enum TypedAction {
         /// The key that leaves the validators in the same step.
         replaces: Option<PublicKey>,
     },
-    #[non_exhaustive]
     ApproveFees {
         per_kib: Amount,
         per_million_fuel: Amount,
@@ -166,39 +162,54 @@ pub enum TypedAction {
         collector: Address,
     },
     /// Approves an upgrade of the chain's protocol.
-    #[non_exhaustive]
-    ApproveProtocol { version: u32 },
+    ApproveProtocol {
+        version: u32,
+    },
     /// Lists receipts of its block. Each is also shown with its own transaction.
     Receipts,
     /// Runs a step of a transaction whose programs read too much for one block. A later block has
     /// that transaction itself.
-    #[non_exhaustive]
-    Step { id: TxId },
+    Step {
+        id: TxId,
+    },
     /// Approves that the chain becomes private, or open.
-    #[non_exhaustive]
-    ApproveNetwork { private: bool },
+    ApproveNetwork {
+        private: bool,
+    },
     /// Approves that a node becomes a member, or stops being one.
-    #[non_exhaustive]
-    ApproveMember { public_key: PublicKey, member: bool },
+    ApproveMember {
+        public_key: PublicKey,
+        member: bool,
+    },
     /// From now on only this key signs for the sender.
-    #[non_exhaustive]
-    ReplaceKey { public_key: PublicKey },
+    ReplaceKey {
+        public_key: PublicKey,
+    },
     /// Names the sender, because the key that has signed is not its first one.
-    #[non_exhaustive]
-    SignFor { account: Address },
-    #[non_exhaustive]
-    SetSpaceOwner { space: String, owner: Address },
-    #[non_exhaustive]
-    SetProgramOwner { program: String, owner: Address },
-    #[non_exhaustive]
-    Reference { text: String },
+    SignFor {
+        account: Address,
+    },
+    SetSpaceOwner {
+        space: String,
+        owner: Address,
+    },
+    SetProgramOwner {
+        program: String,
+        owner: Address,
+    },
+    Reference {
+        text: String,
+    },
     /// Says what the payment before it is for.
-    #[non_exhaustive]
-    Memo { text: String },
+    Memo {
+        text: String,
+    },
     /// Random bytes, which make the transaction differ from an equal one.
     Salt,
-    #[non_exhaustive]
-    ApproveUnit { symbol: String, decimals: u8 },
+    ApproveUnit {
+        symbol: String,
+        decimals: u8,
+    },
     /// An operation of a later protocol. Only clients show this kind, because a node must know every
     /// operation of its chain.
     #[serde(other)]

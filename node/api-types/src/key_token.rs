@@ -18,7 +18,6 @@ const ENCODED_BYTES: usize = 32 + 32 + 8 + 64;
 
 /// What a key token says.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
 pub struct KeyToken {
     pub sender: PublicKey,
     pub receiver: PublicKey,

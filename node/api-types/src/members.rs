@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 /// Who may connect to the nodes of the chain, besides its validators.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct Members {
     pub height: Height,
     /// Whether nodes refuse all other peers.
@@ -20,27 +19,14 @@ pub struct Members {
     pub names: BTreeMap<PublicKey, String>,
 }
 
-impl Members {
-    pub fn new(height: Height, members: ledger::members::Members) -> Self {
-        Self {
-            height,
-            private: members.private,
-            members: members.keys,
-            names: BTreeMap::new(),
-        }
-    }
-}
-
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct Peers {
     pub peers: Vec<ConnectedPeer>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct ConnectedPeer {
     /// The key of the peer's node.
     pub public_key: PublicKey,
@@ -60,35 +46,12 @@ pub struct ConnectedPeer {
     pub supports: Option<u32>,
 }
 
-impl ConnectedPeer {
-    /// An inbound follower of an unknown version.
-    pub fn new(public_key: PublicKey, address: String) -> Self {
-        Self {
-            public_key,
-            address,
-            outbound: false,
-            role: "stranger".into(),
-            validator: None,
-            version: None,
-            supports: None,
-        }
-    }
-}
-
 /// How a node is with the signer that has its validator's key.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct SignerStatus {
     /// The node's own key, by which peers know it.
     pub node_key: PublicKey,
     /// `active`, `spare`, `refused` or `unreachable`.
     pub state: String,
-}
-
-impl SignerStatus {
-    pub fn new(node_key: PublicKey, state: &str) -> Self {
-        let state = state.into();
-        Self { node_key, state }
-    }
 }

@@ -11,7 +11,6 @@ use serde::{Deserialize, Serialize};
 /// One reason for which balances have changed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct Movement {
     /// `transfer`, `fee`, `deposit`, `refund` of a deposit, or `payout` of a program. Later versions
     /// may add kinds.
@@ -49,7 +48,6 @@ impl Movement {
 /// A movement, and its transaction.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct PlacedMovement {
     /// Id of the transaction.
     pub id: TxId,
@@ -68,24 +66,9 @@ pub struct PlacedMovement {
     pub reference: Option<String>,
 }
 
-impl PlacedMovement {
-    pub fn new(id: TxId, header: &ledger::block::Header, index: u32, movement: Movement) -> Self {
-        Self {
-            id,
-            height: header.height,
-            index,
-            time: header.time,
-            movement,
-            memo: None,
-            reference: None,
-        }
-    }
-}
-
 /// A page of the movements of an account. No proof covers it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct AccountMovements {
     /// Newest first.
     pub movements: Vec<PlacedMovement>,

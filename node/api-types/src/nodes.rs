@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct Nodes {
     /// The validators, the members, and the node that answers.
     pub nodes: Vec<ListedNode>,
@@ -13,7 +12,6 @@ pub struct Nodes {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct ListedNode {
     /// A validator's name on the chain, or else the one that the node gives itself. It is unique in
     /// the list, and null for a member that has sent no record.

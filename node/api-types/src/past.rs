@@ -7,7 +7,6 @@ use std::ops::RangeInclusive;
 /// The heights that a node has blocks for, and those that restores have undone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct PastHeights {
     /// The blocks of this chain and of those that it continues, lowest first. Ranges may touch.
     pub blocks: Vec<HeightRange>,
@@ -18,7 +17,6 @@ pub struct PastHeights {
 /// Consecutive heights, both ends included.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct HeightRange {
     pub from: Height,
     pub to: Height,

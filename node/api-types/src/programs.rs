@@ -18,7 +18,6 @@ const DEPTH_MAX: usize = 120;
 /// What the programs in a transaction did.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct Receipt {
     /// Id of the transaction.
     pub id: TxId,
@@ -45,7 +44,6 @@ pub struct Receipt {
 /// levels deep as its text. Null stands for one that is shown as it is.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct ExactJson {
     /// One for each call.
     pub results: Vec<Option<String>>,
@@ -106,7 +104,6 @@ exact_readers!(Receipt, QueryResult);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct CallResult {
     pub program: String,
     pub result: Value,
@@ -118,7 +115,6 @@ pub struct CallResult {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct ProgramEvent {
     pub program: String,
     pub name: String,
@@ -127,7 +123,6 @@ pub struct ProgramEvent {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct ProgramError {
     /// `refused` by the program itself, `out_of_fuel`, `limit`, `trap`, `not_found`, `invalid_code` or `not_the_owner`.
     pub kind: String,
@@ -250,7 +245,6 @@ fn string_length(text: &str) -> usize {
 /// What a method returns without changing anything. This is the word of the node: no proof covers it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct QueryResult {
     pub result: Value,
     pub fuel: u64,

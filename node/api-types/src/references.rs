@@ -13,7 +13,6 @@ use serde::Serialize;
 /// The transaction that was applied under a reference.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct Reference {
     pub id: TxId,
     /// The height of its block.
@@ -51,7 +50,6 @@ impl Reference {
 /// How people write the chain's amounts. With EUR and two decimals, the amount 1250 is 12.50 EUR.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct ChainUnit {
     pub symbol: String,
     pub decimals: u8,

@@ -57,27 +57,15 @@ pub enum RemedyKind {
 /// A validator for `tintype restore`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct RemedyValidator {
     pub name: String,
     pub public_key: PublicKey,
     pub power: Power,
 }
 
-impl RemedyValidator {
-    pub const fn new(name: String, public_key: PublicKey, power: Power) -> Self {
-        Self {
-            name,
-            public_key,
-            power,
-        }
-    }
-}
-
 /// A recovery step. Follow the first one that applies, then check the status again.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct Remedy {
     /// Such as `restart`, `vote_from` or `restore`. Later versions may add kinds.
     #[cfg_attr(feature = "schema", schema(value_type = String))]

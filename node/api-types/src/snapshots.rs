@@ -37,19 +37,12 @@ pub struct Snapshots {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[cfg_attr(feature = "schema", schema(as = Snapshots, description = "All snapshots on the node's disk."))]
-#[non_exhaustive]
 pub struct SnapshotList {
     /// The snapshots, newest first.
     pub snapshots: Vec<Snapshot>,
     /// The node's last snapshot, if it could not be written.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failed: Option<FailedSnapshot>,
-}
-
-impl SnapshotList {
-    pub const fn new(snapshots: Vec<Snapshot>, failed: Option<FailedSnapshot>) -> Self {
-        Self { snapshots, failed }
-    }
 }
 
 /// A snapshot that a node could not write.

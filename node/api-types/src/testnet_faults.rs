@@ -20,7 +20,6 @@ pub enum TestnetFault {
 /// Groups of nodes between which nothing passes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct Partition {
     /// The names of the nodes in each group. All other nodes form one more group.
     pub groups: Vec<Vec<String>>,
@@ -32,7 +31,6 @@ pub struct Partition {
 /// A delay or a rate limit. Where two overlap, the one that names more nodes applies.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct SlowLink {
     /// Two names for one link, one name for all links of that node, or none for all links.
     pub nodes: Vec<String>,
@@ -45,16 +43,9 @@ pub struct SlowLink {
 /// A wrong balance in the memory of one node. It lasts until that node restarts.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
-#[non_exhaustive]
 pub struct ChangedBalance {
     pub node: String,
     pub account: Address,
-}
-
-impl ChangedBalance {
-    pub const fn new(node: String, account: Address) -> Self {
-        Self { node, account }
-    }
 }
 
 impl TestnetFault {

@@ -229,7 +229,6 @@ pub(super) fn attestations(node: &dyn NodeView, call: &Call) -> ApiResult<types:
     let AttestationsQuery { height } = call.query()?;
     let height = height.map_or_else(|| node.status().height, Height);
     let kept = node.backend().attestations(height);
-    let mut document = types::Attestations::default();
-    document.attestations = kept.into_iter().map(Into::into).collect();
-    Ok(Json(document))
+    let attestations = kept.into_iter().map(Into::into).collect();
+    Ok(Json(types::Attestations { attestations }))
 }

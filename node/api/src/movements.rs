@@ -30,9 +30,14 @@ pub(super) fn of_account(node: &dyn NodeView, call: &Call) -> ApiResult<AccountM
     let (address, query): (_, MovementsQuery) = call.named()?;
     let address = query::address(node.genesis(), address)?;
     past::check_begun(node)?;
-    let mut page = AccountMovements::default();
-    (page.since, page.until, page.closed) =
+    let (since, until, closed) =
         period::heights(node, query.since.as_deref(), query.until.as_deref())?;
+    let mut page = AccountMovements {
+        since,
+        until,
+        closed,
+        ..AccountMovements::default()
+    };
     let end = Position {
         height: page.until.next(),
         index: 0,
@@ -103,10 +108,14 @@ fn placed(
     let reference = ledger::reference::text_in(operations);
     let its = with_memos(all, operations)
         .filter(|(one, _)| one.accounts().any(|other| other == *account));
-    let mut placed = Vec::from_iter(its.map(|(one, memo)| {
-        let mut placed = PlacedMovement::new(id, header, index, one.into());
-        (placed.memo, placed.reference) = (memo.map(Into::into), reference.map(Into::into));
-        placed
+    let mut placed = Vec::from_iter(its.map(|(one, memo)| PlacedMovement {
+        id,
+        height: header.height,
+        index,
+        time: header.time,
+        movement: one.into(),
+        memo: memo.map(Into::into),
+        reference: reference.map(Into::into),
     }));
     placed.reverse();
     placed

@@ -180,13 +180,17 @@ pub(super) fn nodes(node: &dyn NodeView, call: &Call) -> ApiResult<types::Nodes>
 pub(super) fn members(node: &dyn NodeView, call: &Call) -> ApiResult<types::Members> {
     let NoQuery {} = call.query()?;
     let state = node.state(None)?;
-    let mut document = types::Members::new(state.height(), state.members()?);
+    let members = state.members()?;
     let nodes = node.nodes().nodes.into_iter();
-    let members = nodes.filter(|one| document.members.contains(&one.node_key));
-    document.names = members
-        .filter_map(|one| Some((one.node_key, one.name?)))
-        .collect();
-    Ok(Json(document))
+    let names = nodes
+        .filter(|one| members.keys.contains(&one.node_key))
+        .filter_map(|one| Some((one.node_key, one.name?)));
+    Ok(Json(types::Members {
+        names: names.collect(),
+        height: state.height(),
+        private: members.private,
+        members: members.keys,
+    }))
 }
 
 #[utoipa::path(get, path = types::paths::CHARTS, tag = "node", summary = "Show metrics of the last hour", responses(

@@ -159,7 +159,11 @@ impl Health<'_> {
         let named = |one: &Validator| {
             let name = self.services.alarms.name_of(&one.address);
             let name = name.unwrap_or_else(|| format!("validator-{:.8}", one.address));
-            RemedyValidator::new(name, one.public_key, one.power)
+            RemedyValidator {
+                name,
+                public_key: one.public_key,
+                power: one.power,
+            }
         };
         self.tip.next_validators.iter().map(named).collect()
     }

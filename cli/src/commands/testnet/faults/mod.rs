@@ -57,8 +57,10 @@ pub struct LinkArgs {
 
 pub(super) fn partition(context: &Context, args: &PartitionArgs) -> Result {
     let testnet = context.testnet()?;
-    let mut partition = Partition::default();
-    partition.one_way = args.one_way;
+    let mut partition = Partition {
+        groups: Vec::new(),
+        one_way: args.one_way,
+    };
     for group in &args.groups {
         let names: Vec<String> = group.split(',').map(|name| name.trim().into()).collect();
         // `node0, node1` reaches this command as two groups.
@@ -103,14 +105,16 @@ pub(super) fn link(context: &Context, args: &LinkArgs) -> Result {
                 .help("for example, `tintype testnet link node3 --delay 50ms`"),
         );
     }
-    let mut link = SlowLink::default();
-    link.nodes = match args.nodes.as_slice() {
+    let mut nodes = match args.nodes.as_slice() {
         [a, b] => link_between(&Layout::of(&testnet)?, a, b)?,
         _ => args.nodes.clone(),
     };
-    link.nodes.sort();
-    link.delay_ms = args.delay.map(|delay| delay.0);
-    link.rate_bits_per_second = args.rate.map(|rate| rate.0);
+    nodes.sort();
+    let link = SlowLink {
+        nodes,
+        delay_ms: args.delay.map(|delay| delay.0),
+        rate_bits_per_second: args.rate.map(|rate| rate.0),
+    };
     inject(context, &testnet, |faults| add_link(faults, link))
 }
 

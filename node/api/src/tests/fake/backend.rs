@@ -245,7 +245,10 @@ impl StateReader for FakeNode {
     }
 
     fn snapshots(&self) -> SnapshotList {
-        SnapshotList::new(self.inner().snapshots.clone(), None)
+        SnapshotList {
+            snapshots: self.inner().snapshots.clone(),
+            failed: None,
+        }
     }
 
     fn manifest(&self, _: Height) -> Result<Vec<u8>, ReadError> {

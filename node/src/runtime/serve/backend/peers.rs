@@ -23,26 +23,29 @@ impl PinnedNode<'_> {
         let describe = |info: PeerInfo| {
             let own = info.peer.public_key();
             let key = services.network.key_of(info.peer);
-            let mut peer = ConnectedPeer::new(own, info.address.to_string());
-            peer.outbound = info.outbound;
-            peer.validator = validators.get(&key.address()).map(|_| key);
-            peer.supports = info.software.as_ref().map(|theirs| theirs.chain_protocol);
-            peer.version = info.software.map(|theirs| theirs.version);
+            let validator = validators.get(&key.address()).map(|_| key);
             let is_listed = services.membership.lists(&own);
-            if services.membership.is_private() && !is_listed {
-                peer.role = "source".into();
-            } else if peer.validator.is_some() {
-                peer.role = "validator".into();
+            let role = if services.membership.is_private() && !is_listed {
+                "source"
+            } else if validator.is_some() {
+                "validator"
             } else if is_listed || members.iter().any(|all| all.keys.contains(&own)) {
-                peer.role = "member".into();
+                "member"
+            } else {
+                "stranger"
+            };
+            ConnectedPeer {
+                public_key: own,
+                address: info.address.to_string(),
+                outbound: info.outbound,
+                role: role.into(),
+                validator,
+                supports: info.software.as_ref().map(|theirs| theirs.chain_protocol),
+                version: info.software.map(|theirs| theirs.version),
             }
-            peer
         };
-        let mut document = Peers::default();
-        document
-            .peers
-            .extend(services.network.peers().into_iter().map(describe));
-        document
+        let peers = services.network.peers().into_iter().map(describe).collect();
+        Peers { peers }
     }
 
     pub(super) fn listed_nodes(&self) -> Nodes {
@@ -110,6 +113,9 @@ impl Services {
             SignerState::Refused(_) => "refused",
             SignerState::Unreachable(_) => "unreachable",
         };
-        Some(SignerStatus::new(self.id.node_key, state))
+        Some(SignerStatus {
+            node_key: self.id.node_key,
+            state: state.into(),
+        })
     }
 }

@@ -110,10 +110,10 @@ impl StateReader for PinnedNode<'_> {
     }
 
     fn snapshots(&self) -> SnapshotList {
-        SnapshotList::new(
-            self.services.snapshots.list(),
-            self.services.snapshots.failed(),
-        )
+        SnapshotList {
+            snapshots: self.services.snapshots.list(),
+            failed: self.services.snapshots.failed(),
+        }
     }
 
     fn manifest(&self, height: Height) -> Result<Vec<u8>, ReadError> {

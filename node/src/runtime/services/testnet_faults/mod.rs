@@ -79,7 +79,10 @@ impl InjectedFaults {
     pub fn active(&self) -> Vec<TestnetFault> {
         let mut faults = lock(&self.links).listed.clone();
         if let Some(account) = *lock(&self.changed_account) {
-            let changed = ChangedBalance::new(self.files.name.clone(), account);
+            let changed = ChangedBalance {
+                node: self.files.name.clone(),
+                account,
+            };
             faults.push(TestnetFault::Diverged(changed));
         }
         faults
