@@ -169,14 +169,9 @@ pub(super) async fn check_host_and_origin(
 ) -> Response {
     let mut response = match check_headers(&api, &request) {
         Ok(Page::Own) => next.run(request).await,
-        Ok(Page::OtherOrigin(origin)) => {
+        Ok(Page::OtherOrigin) => {
             request.extensions_mut().insert(OtherOrigin);
-            let mut response = match origins::preflight(&request) {
-                Some(response) => response,
-                None => next.run(request).await,
-            };
-            origins::allow(&mut response, origin);
-            response
+            origins::answer_allowed(request, next).await
         }
         Err(error) => error.into_response(),
     };
@@ -201,7 +196,7 @@ enum Page {
     /// A program, or a page of this node.
     Own,
     /// A page of another origin, which the operator allows.
-    OtherOrigin(HeaderValue),
+    OtherOrigin,
 }
 
 fn check_headers(api: &Api, request: &Request) -> Result<Page, ApiError> {
@@ -244,14 +239,13 @@ fn check_headers(api: &Api, request: &Request) -> Result<Page, ApiError> {
     if authority.as_ref().is_some_and(is_own) {
         return Ok(Page::Own);
     }
-    let value = HeaderValue::from_str(origin).ok();
-    let Some(value) = value.filter(|_| is_allowed) else {
+    if !is_allowed {
         return Err(ApiError::forbidden(
             "pages of other origins cannot use this node",
             "add the origin of the page, such as http://localhost:3000, to `allow_origins` under [http] in the node's tintype.toml; for the explorer of another node, run `tintype remote add` here",
         ));
-    };
-    Ok(Page::OtherOrigin(value))
+    }
+    Ok(Page::OtherOrigin)
 }
 
 /// The value of a header that may occur only once.

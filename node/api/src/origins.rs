@@ -5,47 +5,37 @@
 
 use axum::{
     extract::Request,
-    http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header},
-    response::{IntoResponse, Response},
+    http::{HeaderName, Method},
+    middleware::Next,
+    response::Response,
 };
+use std::time::Duration;
+use tower::{Layer, ServiceExt};
+use tower_http::cors::{AllowOrigin, CorsLayer};
 
-/// Browsers ask with this before a public page may reach a private address, and expect the answer in the second one.
-const REQUEST_PRIVATE: HeaderName =
-    HeaderName::from_static("access-control-request-private-network");
-const ALLOW_PRIVATE: HeaderName = HeaderName::from_static("access-control-allow-private-network");
+const HEADERS: [&str; 4] = [
+    "authorization",
+    "content-type",
+    "last-event-id",
+    "tintype-token",
+];
+const PREFLIGHT_AGE_MAX: Duration = Duration::from_secs(600);
 
 pub(super) fn is_listed(list: &[String], origin: &str) -> bool {
     let is_same = |listed: &String| listed == "*" || listed.eq_ignore_ascii_case(origin);
     origin != "null" && list.iter().any(is_same)
 }
 
-/// The answer to a browser that asks whether it may send a request. `None` if this is an ordinary request.
-pub(super) fn preflight(request: &Request) -> Option<Response> {
-    let headers = request.headers();
-    let is_preflight = request.method() == Method::OPTIONS
-        && headers.contains_key(header::ACCESS_CONTROL_REQUEST_METHOD);
-    if !is_preflight {
-        return None;
-    }
-    let mut allowed = HeaderMap::new();
-    for (name, value) in [
-        (header::ACCESS_CONTROL_ALLOW_METHODS, "GET, POST"),
-        (
-            header::ACCESS_CONTROL_ALLOW_HEADERS,
-            "authorization, content-type, last-event-id, tintype-token",
-        ),
-        (header::ACCESS_CONTROL_MAX_AGE, "600"),
-    ] {
-        allowed.insert(name, HeaderValue::from_static(value));
-    }
-    if headers.contains_key(REQUEST_PRIVATE) {
-        allowed.insert(ALLOW_PRIVATE, HeaderValue::from_static("true"));
-    }
-    Some((StatusCode::NO_CONTENT, allowed).into_response())
-}
-
-/// Lets the page read the response.
-pub(super) fn allow(response: &mut Response, origin: HeaderValue) {
-    let headers = response.headers_mut();
-    headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, origin);
+/// Answers a page whose origin the caller has allowed, and lets the page read the response.
+pub(super) async fn answer_allowed(request: Request, next: Next) -> Response {
+    let cors = CorsLayer::new()
+        .allow_origin(AllowOrigin::mirror_request())
+        .allow_methods([Method::GET, Method::POST])
+        .allow_headers(HEADERS.map(HeaderName::from_static))
+        .allow_private_network(true)
+        .max_age(PREFLIGHT_AGE_MAX)
+        // The caller sets `Vary` on all responses.
+        .vary([]);
+    let Ok(response) = cors.layer(next).oneshot(request).await;
+    response
 }

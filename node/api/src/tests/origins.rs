@@ -58,11 +58,11 @@ async fn browsers_are_told_what_a_listed_page_may_send() {
         ("access-control-request-private-network", "true"),
     ];
     let response = send(&api, Method::OPTIONS, "/v1/transactions", &asks).await;
-    assert_eq!(response.status(), StatusCode::NO_CONTENT);
+    assert_eq!(response.status(), StatusCode::OK);
     assert_eq!(header(&response, "access-control-allow-origin"), LISTED);
     assert_eq!(
         header(&response, "access-control-allow-methods"),
-        "GET, POST"
+        "GET,POST"
     );
     let headers = header(&response, "access-control-allow-headers");
     assert!(headers.contains("content-type") && headers.contains("tintype-token"));
