@@ -33,21 +33,13 @@ pub mod testnet;
 pub mod text;
 mod thread_limit;
 
-// The paths that these modules have in a release.
-pub use self::{
-    log::{self as node_log, level as log_level},
-    nodes::{context, proofs, sender},
-    output::{interrupt, table},
-    text::{differences, operation as operation_text, transaction as transaction_text},
-};
-pub use client::api;
-pub use recovery::{self, fetch::parallel_requests, files::input};
+pub use recovery;
 
 use args::Cli;
 use clap::{CommandFactory, error::ErrorKind};
 use failure::{Exit, Failure};
 use ledger::text::secrets;
-use output::{Output, version};
+use output::{Output, interrupt, version};
 use std::process::ExitCode;
 
 /// Runs the program with the arguments of this process.

@@ -73,13 +73,10 @@ class Backlog(Scene):
         self.assert_has(listed[winner.id], outcome="applied", certified=True)
         self.assert_has(listed[loser.id], outcome="inadmissible", replaced_by=winner.id)
 
-    def test_a_node_of_release_1807688_gives_the_deciding_blocks_too(self):
+    def test_a_node_that_cannot_send_whole_blocks_gives_no_export(self):
         with without_paths(self.program.url("a"), "^/v1/log/|/bodies") as url:
-            export = self.program(f"snapshot export {self.height} older --node {url} --genesis {self.net.genesis}")
-            self.assert_fails(f"backup of-older --node {url} --genesis {self.net.genesis}", 3, "unsupported_protocol")
-        self.assert_has(export, waiting=len(self.waiting), complete=True)
-        older, newer = self.rehearse("older"), self.rehearse("a.tintype")
-        self.assert_has(older, recovered_root=newer["recovered_root"], transactions=newer["transactions"])
+            line = f"snapshot export {self.height} older --node {url} --genesis {self.net.genesis}"
+            self.assert_fails(line, 3, "not_found")
 
     def test_dropping_what_waited_gives_the_snapshot(self):
         report = self.rehearse("a.tintype --in-flight drop")

@@ -109,7 +109,7 @@ impl Follower {
     }
 
     /// Sets whether a space without a prefix also selects the failed transactions that call, deploy
-    /// or renounce its program. Nodes up to release d95cb58 refuse this with `bad_request`.
+    /// or renounce its program.
     #[must_use]
     pub fn failed_calls(self, failed_calls: bool) -> Self {
         Self {

@@ -77,10 +77,10 @@ fn get_page(
     let page: RecordRange = match client.lookup(&path(space, range, limit, height))? {
         Lookup::Found(page) => page,
         Lookup::NotFound(error, _) => {
-            // This proves that there is no such space. Otherwise the node lacks the route.
+            // This fails with the proof that there is no such space.
             let path = paths::space(space) + &query(height.map(|h| h.0), &["proof=true"]);
             checker.get_verified::<Space>(&path, space)?;
-            return Err(error.help("a node of an older release has no ranges: list all records"));
+            return Err(*error);
         }
     };
     let invalid = |why: &str| checker.invalid_answer(why);

@@ -1,4 +1,4 @@
-//! Reads references and the unit. They are read as records, so older nodes prove their absence, too.
+//! Reads references and the unit. They are read as records, so their absence is proven, too.
 
 use crate::{Error, ProofChecker, Result, paths};
 use api_types::{Record, Reference};

@@ -6,12 +6,12 @@ mod hyphens;
 mod numbers;
 mod suggestions;
 
-pub use crate::testnet::DEFAULT_DIR;
 use crate::{
     commands::Command,
     failure::{Exit, Failure},
     nodes::context::Context,
     output::Output,
+    testnet::DEFAULT_DIR,
     testnet::create::MemorySize,
 };
 use clap::{CommandFactory, FromArgMatches, Parser};

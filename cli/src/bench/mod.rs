@@ -43,9 +43,6 @@ use std::{
 };
 use traffic::{LaneLayout, TrafficPlan};
 
-#[deprecated(note = "use `BenchReport`")]
-pub type Report = BenchReport;
-
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long a node that lacks blocks of the first one may get none of them.

@@ -6,10 +6,7 @@ use crate::{
     names::Names,
     nodes::context::Context,
     output::table::{counted, grouped, short, visible},
-    text::{
-        history::{NO_FAILED_CALLS, summary},
-        transaction::event_pairs,
-    },
+    text::{history::summary, transaction::event_pairs},
 };
 use clap::Args;
 use client::{
@@ -67,7 +64,7 @@ pub fn run(context: &Context, args: &EventsArgs) -> Result {
             .space(space, args.key.as_deref())
             .failed_calls(args.key.is_none());
     }
-    let mut running = || {
+    let running = || {
         // Nodes may have been restarted with other ports.
         match context.clients() {
             _ if out.is_stdout_closed() => nodes.clear(),
@@ -76,7 +73,7 @@ pub fn run(context: &Context, args: &EventsArgs) -> Result {
         }
         nodes.clone()
     };
-    let mut show = |event: Event| {
+    let show = |event: Event| {
         if let Event::Alarm(alarm) = &event
             && alarm.alarm == Alarm::BLOCKS_UNDONE
             && out.is_json()
@@ -90,11 +87,7 @@ pub fn run(context: &Context, args: &EventsArgs) -> Result {
             false => ControlFlow::Continue(()),
         }
     };
-    let mut followed = follower.run(&mut running, &mut show);
-    if matches!(&followed, Err(e) if e.code == "bad_request" && e.message.contains("`failed`")) {
-        out.note(NO_FAILED_CALLS);
-        followed = follower.failed_calls(false).run(&mut running, &mut show);
-    }
+    let followed = follower.run(running, show);
     Ok(followed.map_err(|error| match &*error.code {
         WENT_BACK_CODE => error.help(
             "discard the events of the lost blocks, and run `tintype events` again; --from 1 shows the whole chain",

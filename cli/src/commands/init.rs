@@ -1,15 +1,12 @@
 //! `tintype init`: creates a node's folder with a key and a configuration, for a node outside a testnet.
 
-// The paths that these items have in a release.
-pub use crate::setup::new_node::{InitArgs, NodeIdentity};
-
 use crate::{
     failure::{Failure, Result},
     files::write_public,
     nodes::context::Context,
     output::table::fields,
     setup::{
-        new_node::{all_or_nothing, folder, next_step},
+        new_node::{InitArgs, NodeIdentity, all_or_nothing, folder, next_step},
         saved_key::{self, has_wal},
         settings::host_config,
     },

@@ -86,10 +86,7 @@ fn peers(
     client: &Client,
     own: &api::Status,
 ) -> Result<Vec<(PublicKey, Vec<String>)>> {
-    let older = "if the node runs an older release than this command, restart it with this one, or join with `tintype init --genesis FILE`";
-    let listed: api::Nodes = client
-        .get(api::paths::NODES)
-        .map_err(|error| error.help(older))?;
+    let listed: api::Nodes = client.get(api::paths::NODES)?;
     let member = context
         .members()?
         .into_iter()

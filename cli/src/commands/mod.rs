@@ -29,16 +29,6 @@ mod token;
 pub mod tx;
 pub mod verify;
 
-// The paths that these modules have in a release.
-pub use crate::{governance::approvals, sending::review};
-pub use tx::{parameter, validator};
-pub mod manual {
-    pub use super::{
-        completions::{CompletionsArgs, run as completions},
-        man::{ManArgs, run as man},
-    };
-}
-
 use crate::{
     archives::name::height_unless_file, failure::Result, nodes::context::Context,
     setup::new_node::InitArgs,

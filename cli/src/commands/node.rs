@@ -1,8 +1,5 @@
 //! `tintype node`: runs a node until it receives SIGTERM or Ctrl-C.
 
-// The paths that these items have in a release.
-pub use crate::setup::claim::set_blocks_aside;
-
 use crate::{
     failure::{Exit, Failure, Result},
     log,

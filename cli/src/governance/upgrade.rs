@@ -89,17 +89,7 @@ pub fn seen_following(context: &Context, asked: &Client) -> Vec<Address> {
 }
 
 pub fn ask(client: &Client) -> Result<Upgrade> {
-    match client.get_within(paths::UPGRADE, ANSWER_TIMEOUT) {
-        Err(error) if error.code == "not_found" => {
-            let message = format!(
-                "{} runs a release that predates upgrades and supports only protocol 5",
-                client.name()
-            );
-            Err(unsupported(message)
-                .help("update tintype on the node, or ask another node with --node"))
-        }
-        answer => Ok(answer?),
-    }
+    Ok(client.get_within(paths::UPGRADE, ANSWER_TIMEOUT)?)
 }
 
 pub fn unsupported(message: String) -> Failure {

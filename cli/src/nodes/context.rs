@@ -1,7 +1,5 @@
 //! Settings shared by all commands: the output, the folder, and the nodes to ask.
 
-// The paths that these have in a release.
-pub use crate::nodes::{best_client, running_client};
 use crate::{
     failure::{Failure, Result},
     nodes::{KnownNode, Selection, local_nodes, names_chain, remedies::quoted_path},

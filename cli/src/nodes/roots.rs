@@ -46,8 +46,8 @@ pub struct Roots {
     /// Whether there is a genesis or a block to verify certificates with.
     #[serde(skip)]
     pub has_trust: bool,
-    /// A node's report that a validator differs. It is the only evidence if that node runs a release
-    /// before 0.1.6, or has long pruned the height.
+    /// A node's report that a validator differs. It is the only evidence if that node has
+    /// long pruned the height.
     #[serde(skip)]
     pub reported_dispute: Option<String>,
 }

@@ -26,11 +26,7 @@ pub fn fork_plan(
 }
 
 /// Says which network and moment a fork continues.
-pub fn fork_text(recovery: &Recovery) -> String {
-    fork_origin_text(recovery, false)
-}
-
-/// Like [`fork_text`]. `is_verified` says whether the snapshot was verified with a genesis.
+/// `is_verified` says whether the snapshot was verified with a genesis.
 pub(crate) fn fork_origin_text(recovery: &Recovery, is_verified: bool) -> String {
     let warning = match is_verified {
         true => "",

@@ -50,7 +50,7 @@ pub struct Holder {
     pub pid: u32,
     /// The process's start time in kernel ticks, since pids are reused.
     pub started_ticks: u64,
-    /// Where it was started. Release 1807688 does not write this.
+    /// Where it was started. The file of release 0.1.1 is missing this.
     #[serde(default)]
     pub dir: Option<PathBuf>,
 }

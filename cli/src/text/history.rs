@@ -4,9 +4,6 @@ use super::operation::describe;
 use crate::names::Names;
 use client::api::TransactionDetail;
 
-pub const NO_FAILED_CALLS: &str =
-    "warning: failed calls of programs are left out, because the node is of an older release";
-
 /// What a transaction does, in one line.
 pub fn summary(detail: &TransactionDetail, names: &Names) -> String {
     let signed = detail.content.signed();

@@ -1,7 +1,7 @@
 //! A chain of two blocks, and a fake node that answers for it like a real one. Tests can tamper with the answers.
 
 use crate::server::{serve, status};
-use cli::api;
+use client::api;
 use ledger::{
     block::{CommittedBlock, TransactionTree},
     codec,

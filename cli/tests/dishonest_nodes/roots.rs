@@ -148,7 +148,7 @@ fn only_its_own_signature_speaks_for_a_hidden_validator() {
         };
         let mut attestation = Attestation::new(signer, &world.chain.genesis.chain_id(), claim);
         attestation.node = validator.public_key();
-        let signed = cli::api::SignedRoot::from(attestation);
+        let signed = client::api::SignedRoot::from(attestation);
         let url = named(&world.chain, "api", move |target, response| {
             if target.starts_with("/v1/attestations") {
                 *response = (200, json!({"attestations": [signed]}));
@@ -171,7 +171,7 @@ fn a_node_without_new_blocks_cannot_show_that_a_hidden_validator_agrees() {
         root: world.chain.block(1).state_root,
     };
     let chain_id = world.chain.genesis.chain_id();
-    let signed = cli::api::SignedRoot::from(Attestation::new(&key(1), &chain_id, claim));
+    let signed = client::api::SignedRoot::from(Attestation::new(&key(1), &chain_id, claim));
     let url = named(&world.chain, "api", move |target, response| {
         if target == "/v1/status" {
             response.1["ready"] = false.into();
@@ -211,7 +211,7 @@ fn a_pruned_height_is_compared_without_its_certificate() {
         height: Height(1),
         root: StateRoot([7; 32]),
     };
-    let signed = cli::api::SignedRoot::from(Attestation::new(
+    let signed = client::api::SignedRoot::from(Attestation::new(
         &key(1),
         &world.chain.genesis.chain_id(),
         claim,
@@ -257,7 +257,7 @@ fn the_plain_command_needs_a_certified_root_of_every_validator() {
         root: world.chain.block(1).state_root,
     };
     let chain_id = world.chain.genesis.chain_id();
-    let signed = cli::api::SignedRoot::from(Attestation::new(&key(1), &chain_id, claim));
+    let signed = client::api::SignedRoot::from(Attestation::new(&key(1), &chain_id, claim));
     let url = named(&world.chain, "api", move |target, response| {
         if target.starts_with("/v1/attestations") {
             *response = (200, json!({"attestations": [signed]}));

@@ -186,7 +186,3 @@ impl Header {
             .ok_or(HeaderError::OtherParentCertificate)
     }
 }
-
-/// Deprecated: the name in release `a1a4e2f`. A type alias would not let programs import variants.
-#[doc(hidden)]
-pub use HeaderError as Misplaced;

@@ -153,7 +153,7 @@ impl Diagnosis {
     fn add_answer(&mut self, answer: &AnswerFacts) {
         self.problems.extend_from_slice(&answer.problems);
         self.remedies.extend_from_slice(&answer.remedies);
-        // The node runs an earlier release, or has not noticed the difference.
+        // The node has not noticed the difference.
         if answer.has_diverged && answer.problems.is_empty() {
             self.add(DIVERGED, Kind::Restart);
         }
@@ -163,7 +163,7 @@ impl Diagnosis {
         if !self.remedies.is_empty() {
             return;
         }
-        // A node names no remedy while it catches up, or if it runs an earlier release.
+        // A node names no remedy while it catches up.
         if !answer.problems.is_empty() {
             self.advise(Kind::Inspect);
         } else if answer.is_stalled && !answer.is_syncing {

@@ -78,12 +78,8 @@ use std::{
 };
 
 const TARGET: &str = "target";
-/// A folder in `sync/` that keeps release `1807688` out. That program takes snapshots of later
-/// protocols for damaged, and deletes their chunks. But it first removes the files with this
-/// ending, and stops when it fails at a folder.
-const BARRIER: &str = "this-data-needs-a-newer-program.new";
-/// The last protocol version that needs no [`BARRIER`].
-const BARRIER_AFTER: u32 = 5;
+/// An empty folder that releases up to 0.1.7 made in `sync/`. Its name ends like an unfinished file.
+const DOWNGRADE_MARKER: &str = "this-data-needs-a-newer-program.new";
 const FOLDERS: [&str; 7] = [
     "manifests",
     INCOMPLETE,
@@ -205,7 +201,7 @@ impl Store {
         for folder in FOLDERS {
             let folder = self.inner.dir.join(folder);
             for name in names(&folder)? {
-                if name.ends_with(TEMPORARY_END) && name != BARRIER {
+                if name.ends_with(TEMPORARY_END) && name != DOWNGRADE_MARKER {
                     remove_file(&folder.join(&name))?;
                 }
             }
@@ -255,23 +251,12 @@ impl Store {
             let id = manifest.id();
             return Err(StoreError::Incomplete { id, missing });
         }
-        self.keep_older_programs_out(manifest)?;
         let path = self.manifest_path(&manifest.id());
         disk::write(&path, &manifest.encode(), Durable::Yes)?;
         fsync_dir(&self.inner.dir.join("manifests"))?;
         index.insert(Arc::new(manifest.clone()));
         // If this fails, their chunks only stay until the next snapshot.
         let _ = self.drop_replaced(&mut index, manifest);
-        Ok(())
-    }
-
-    /// Makes the [`BARRIER`] durable, if the manifest that is about to be written needs it.
-    fn keep_older_programs_out(&self, manifest: &Manifest) -> Result<()> {
-        let folder = self.inner.dir.join("sync");
-        if manifest.header().protocol_version > BARRIER_AFTER && !folder.join(BARRIER).exists() {
-            create_dir(&folder.join(BARRIER))?;
-            fsync_dir(&folder)?;
-        }
         Ok(())
     }
 

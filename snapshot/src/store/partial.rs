@@ -57,7 +57,6 @@ impl Store {
                 let id = manifest.id();
                 return Err(StoreError::Incomplete { id, missing });
             }
-            self.keep_older_programs_out(manifest)?;
             disk::write(
                 &self.partial_path(&manifest.id()),
                 &manifest.encode(),

@@ -70,19 +70,14 @@ fn rehearse(net: &Testnet) {
     let rehearsal = fork_of(net);
     assert_eq!(rehearsal.ok("query upgrade")["protocol"], 5);
     rehearsal.ok("testnet save before");
-    let barrier = rehearsal
-        .dir()
-        .join("node0/snapshots/sync/this-data-needs-a-newer-program.new");
     assert_eq!(rehearsal.ok("tx upgrade")["protocol"], NEWEST);
     rehearsal.ok("snapshot take");
-    assert!(barrier.is_dir());
     rehearsal.ok("testnet load before");
     let loaded = rehearsal.ok("query upgrade");
     assert_eq!(
         (&loaded["protocol"], &loaded["validators"][0]["approved"]),
         (&json!(5), &json!(false))
     );
-    assert!(!barrier.exists());
 }
 
 #[test]

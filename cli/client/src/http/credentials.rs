@@ -97,7 +97,7 @@ impl Credentials {
         }
     }
 
-    /// A proxy needs `Authorization` for itself. Releases know a token only there.
+    /// A proxy needs `Authorization` for itself. The token then has its own header.
     pub(super) fn add_to<B>(&self, mut request: RequestBuilder<B>) -> RequestBuilder<B> {
         if let Some(login) = &self.login {
             let mut bytes: Vec<u8> = percent_encoding::percent_decode_str(login).collect();

@@ -1,6 +1,6 @@
 //! Keeps reads from answering from a state before the client's own writes or its minimum height.
 //!
-//! The client checks the height that an answer names, so this works with nodes of every release.
+//! The client checks the height that an answer names.
 //! An answer without a height counts only if the node had the height before the request.
 
 use super::{Client, SeenBlock, WENT_BACK_CODE};

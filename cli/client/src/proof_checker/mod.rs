@@ -536,14 +536,7 @@ pub fn light_block(client: &Client, name: &str) -> Result<LightBlock> {
 
 /// Like [`light_block`]. If the node has pruned that height, returns the next header that it has.
 pub fn light_block_or_later(client: &Client, height: Height) -> Result<LightBlock> {
-    let path = paths::light(&height);
-    match get_light_block(client, &path) {
-        // Earlier releases refuse the parameter.
-        Err(pruned) if pruned.code == "pruned" => {
-            get_light_block(client, &format!("{path}?or_later=true")).map_err(|_| pruned)
-        }
-        found => found,
-    }
+    get_light_block(client, &format!("{}?or_later=true", paths::light(&height)))
 }
 
 fn get_light_block(client: &Client, path: &str) -> Result<LightBlock> {

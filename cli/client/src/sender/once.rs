@@ -26,7 +26,7 @@ pub(super) fn send(
     send: impl FnOnce() -> Result<TransactionAnswer>,
 ) -> Result<TransactionAnswer> {
     if reference::text_in(operations).is_none() {
-        return send().map_err(|error| with_upgrade_advice(error, operations));
+        return send();
     }
     if let Some(first) = first_result(nodes, sender, operations)? {
         return Ok(first);
@@ -47,7 +47,7 @@ pub(super) fn send(
         }
         Err(used) if used.code == Reason::REFERENCE_ERROR_CODE => Err(used),
         Ok(None) if error.kind == ErrorKind::Refused && !lost_race(&error, operations) => {
-            Err(with_upgrade_advice(error, operations))
+            Err(error)
         }
         // To call it failed could make the caller pay in another way.
         _ if error.kind == ErrorKind::Refused => {
@@ -66,18 +66,6 @@ fn lost_race(error: &Error, operations: &[Operation]) -> bool {
     let code = Reason::ReferenceUsed.code();
     error.code == crate::code_text(code)
         && Reason::of(code, operations, None) == Some(Reason::ReferenceUsed)
-}
-
-/// The nodes of older releases see only a write to a space without a name.
-fn with_upgrade_advice(error: Error, operations: &[Operation]) -> Error {
-    let is_new = reference::text_in(operations).is_some()
-        || operations.iter().any(|one| one.memo().is_some());
-    match is_new && error.code == "out_of_bounds" && error.message.contains("name has 0 bytes") {
-        true => error.help(
-            "references and memos need protocol 11: update the nodes, and run `tintype tx upgrade`",
-        ),
-        false => error,
-    }
 }
 
 /// The result of the transaction that has applied the reference of these operations.

@@ -6,11 +6,8 @@
 use crate::{
     error::not_found,
     fetch::{
-        blocks::{
-            fetch_after, fetch_header, fetch_page, from_any, is_first_restored, verify_after,
-        },
+        blocks::{fetch_after, fetch_header, fetch_page, from_any, is_first_restored},
         node_snapshot::NodeSnapshot,
-        older_node,
     },
     layout::supplement::Supplement,
     observer::Observer,
@@ -113,14 +110,7 @@ fn add_kept(node: &Client, picture: Height, supplement: &mut Supplement) -> Resu
     let mut after = TxId::default();
     for _ in 0..PAGES_MAX {
         let path = format!("{}?after={after}", paths::picture_bodies(&picture));
-        let page: Vec<SignedTransaction> = match fetch_page(node, &path) {
-            // Release 1807688 lacks this path, and sends what it still has in one answer.
-            Err(failure) if failure.code == "not_found" => {
-                supplement.add_pictured(get_picture_transactions(node, picture)?)?;
-                break;
-            }
-            page => page?,
-        };
+        let page: Vec<SignedTransaction> = fetch_page(node, &path)?;
         let Some(last) = page.last() else { break };
         after = last.id();
         supplement.add_pictured(page)?;
@@ -178,16 +168,14 @@ pub(crate) fn next_blocks(
     parent: &Header,
     validators: &mut KnownValidators,
 ) -> Result<Vec<CommittedBlock>> {
-    let height = parent.height.next();
-    match fetch_after(node, parent, validators) {
-        Err(failure) if failure.code == "not_found" => {
-            let block = older_node::fetch_block(node, height)?;
-            verify_after(node, parent, vec![block], validators)
-        }
-        Ok(page) if page.is_empty() => {
-            let message = format!("{} does not send block {height}", node.name());
-            Err(Error::failed("bad_answer", message))
-        }
-        page => page,
+    let page = fetch_after(node, parent, validators)?;
+    if page.is_empty() {
+        let message = format!(
+            "{} does not send block {}",
+            node.name(),
+            parent.height.next()
+        );
+        return Err(Error::failed("bad_answer", message));
     }
+    Ok(page)
 }

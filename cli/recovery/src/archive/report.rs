@@ -48,9 +48,6 @@ pub struct ArchiveReport {
     bytes_uploaded: Option<u64>,
 }
 
-#[deprecated(note = "use `ArchiveReport`")]
-pub type Report = ArchiveReport;
-
 impl ArchiveReport {
     pub fn of(file: &str, manifest: &Manifest, file_bytes: u64) -> Self {
         Self {

@@ -15,9 +15,8 @@ use crate::{
     archive::{export::Exporter, report::ArchiveReport},
     error::{not_found, store_error},
     fetch::{
-        blocks::{fetch_page, from_any, from_any_unless_pruned},
+        blocks::{fetch_page, from_any_unless_pruned},
         node_snapshot::{NewestSnapshots, NodeSnapshot, SnapshotHeight},
-        older_node,
     },
     layout::{gaps::BlockGap, objects::BucketSnapshot, segments},
     place::BackupPlace,
@@ -128,7 +127,6 @@ impl Backup<'_> {
     /// `plain_urls` are those of the nodes that get a token or a password in clear.
     pub fn follow_chain(&self, place: &BackupPlace, plain_urls: &[String]) -> Result {
         let nodes = (self.nodes)()?;
-        from_any(&nodes, older_node::refuse)?;
         let chain = chain_of(&nodes)?;
         self.exporter.to.prepare(chain)?;
         let _lock = lock(place)?;

@@ -230,22 +230,14 @@ fn offer(node: &Client, chain: ChainId) -> Result<(Heights, Heights)> {
         let message = format!("{} runs another chain", node.name());
         return Err(Error::failed("other_chain", message));
     }
-    match node.get::<api::PastHeights>(paths::PAST) {
-        Ok(past) => {
-            let ranges = |all: &[api::HeightRange]| -> Heights {
-                all.iter()
-                    .take(RANGES_MAX)
-                    .map(|one| one.from..=one.to)
-                    .collect()
-            };
-            Ok((ranges(&past.blocks), ranges(&past.undone)))
-        }
-        // Release d95cb58 lacks this path. Its past is found by trying, up to the first hole.
-        Err(error) if error.code == "not_found" => {
-            Ok((vec![Height(1)..=status.height], Heights::new()))
-        }
-        Err(error) => Err(error),
-    }
+    let past: api::PastHeights = node.get(paths::PAST)?;
+    let ranges = |all: &[api::HeightRange]| -> Heights {
+        all.iter()
+            .take(RANGES_MAX)
+            .map(|one| one.from..=one.to)
+            .collect()
+    };
+    Ok((ranges(&past.blocks), ranges(&past.undone)))
 }
 
 /// At least one block from `first` on. If they reach `top`, they are verified with its hash.

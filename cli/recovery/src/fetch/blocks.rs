@@ -100,16 +100,6 @@ pub fn fetch_after(
         ErrorKind::NotVerified => Error::failed("bad_answer", error.message),
         _ => error,
     })?;
-    verify_after(node, last, blocks, validators)
-}
-
-/// Verifies blocks from a node that follow `last`, and adds their validators to `validators`.
-pub fn verify_after(
-    node: &Client,
-    last: &Header,
-    blocks: Vec<CommittedBlock>,
-    validators: &mut KnownValidators,
-) -> Result<Vec<CommittedBlock>> {
     let mut parent = last;
     for block in &blocks {
         if !validators.contains_key(&parent.next_validators) {

@@ -2,5 +2,4 @@
 
 pub(crate) mod blocks;
 pub mod node_snapshot;
-pub(crate) mod older_node;
 pub mod parallel_requests;

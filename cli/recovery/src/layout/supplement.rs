@@ -253,7 +253,7 @@ impl SectionReader<'_> {
         let what = format!("block {} in {}", self.last.height.next(), self.name);
         let block = &committed.block;
         check_after(&self.last, &committed, &self.sets).map_err(|e| invalid_picture(&what, &e))?;
-        // A node of release 1807688 sends its blocks without this certificate.
+        // An archive that was exported from a node of release 0.1.1 is missing this certificate.
         if let Some(certificate) = &block.parent_certificate {
             let checked = block.header.check_parent_certificate(Some(certificate));
             checked.map_err(|why| invalid_picture(&what, &why))?;

@@ -7,7 +7,6 @@ use crate::{
             fetch_header, fetch_header_or_later, fetch_page, from_any, from_any_unless_pruned,
         },
         node_snapshot::NodeSnapshot,
-        older_node,
         parallel_requests::with_parallel_requests,
     },
     sources::Sources,
@@ -155,7 +154,6 @@ impl<'a> ChainSource<'a> {
                     Err(Error::new(ErrorKind::Unreachable, "behind", message))
                 }
                 Ok(blocks) => check(blocks),
-                Err(error) if error.code == "not_found" => older_node::refuse(node).and(Err(error)),
                 Err(error) => Err(error),
             });
         found.inspect_err(|_| nodes.probed_at = None)

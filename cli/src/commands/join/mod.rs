@@ -272,7 +272,7 @@ fn visit_peers(
             format!("check the firewall, or add --peer HOST:PORT; if the nodes have moved, {NEW_LINE}")
         })),
         BootstrapError::NoGenesis => Failure::unreachable(error.to_string()).help(
-            "older releases do not send it: copy genesis.json from a node, and add --genesis FILE",
+            "copy genesis.json from a node, and add --genesis FILE",
         ),
         BootstrapError::Past(cause) => match cause.kind() {
             std::io::ErrorKind::InvalidData => {

@@ -21,7 +21,6 @@ pub(super) fn show_block(query: &Query<'_>, name: &str) -> Result {
     let block = get_detailed_block(query, name)?;
     let verified = checker.verify_block(&block, name)?;
     let content = BlockContent::of(&block);
-    // An older node sends none.
     let mut details = block.transactions_detail.clone().unwrap_or_default();
     TransactionDetail::derive_all(&mut details, content.receipts());
     let sent = content.sent();

@@ -14,9 +14,6 @@ mod transaction;
 mod typed;
 mod upgrade;
 
-// The paths that these items have in a release.
-pub use crate::text::history::{NO_FAILED_CALLS, summary};
-
 use crate::{
     failure::{Exit, Failure, Result},
     governance::changes::validator_names,

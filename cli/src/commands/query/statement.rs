@@ -70,8 +70,6 @@ pub(super) fn run(context: &Context, args: &QueryArgs, what: &StatementArgs) -> 
         Ok(())
     });
     shown.map_err(|failure| match &*failure.code {
-        "not_found" if failure.message.starts_with("there is no path") => failure
-            .help("the nodes run an older release: update them, or use `tintype mirror`"),
         "pruned" => failure.help("no node has the blocks of that time: give a height or a later time, or use `tintype mirror` with a backup"),
         "bad_request" => Failure::usage(failure.message).help(failure.help),
         _ => failure,

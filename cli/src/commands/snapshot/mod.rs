@@ -6,14 +6,8 @@ mod export;
 mod source;
 mod take;
 
-// The paths that these items have in a release.
-pub use crate::{
-    archives::{S3_HELP, completeness::CompletenessArgs, trust::TrustArgs},
-    testnet::fork::{fork_plan, fork_text},
-};
-
 use crate::{
-    archives::name::SnapshotName,
+    archives::{S3_HELP, completeness::CompletenessArgs, name::SnapshotName, trust::TrustArgs},
     failure::{Exit, Failure, Result},
     names::{DEFAULT_SENDER, Names},
     nodes::{

@@ -16,9 +16,6 @@ mod unit;
 mod up;
 mod welcome;
 
-// The paths that these items have in a release.
-pub use crate::{setup::first_block::start_in_background, testnet::launch::explorer_address};
-
 use crate::{
     failure::{Failure, Result},
     nodes::context::Context,

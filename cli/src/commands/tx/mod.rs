@@ -9,17 +9,12 @@ mod closing;
 mod fees;
 mod new_key;
 mod operations;
-pub mod parameter;
+mod parameter;
 mod still_admitted;
 mod upgrade;
-pub mod validator;
+mod validator;
 mod whole_balance;
 
-// The paths that these items have in a release.
-pub use crate::sending::{
-    args::SendArgs,
-    submit::{give_program, submit_one},
-};
 pub use args::{TxArgs, TxCommand};
 
 use crate::{

@@ -2,14 +2,11 @@
 //!
 //! All operators must arrive at the same change, so names and defaults come from the chain.
 
-// The paths that these items have in a release.
-pub use crate::governance::validator_name::default_name;
-
 use crate::{
     failure::{Exit, Failure, Result},
     governance::{
         changes::{Change, ChangeState},
-        validator_name::{name_holder, parse_name},
+        validator_name::{default_name, name_holder, parse_name},
     },
     names::typed::TypedIdentities,
     output::Output,

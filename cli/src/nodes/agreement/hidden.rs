@@ -17,7 +17,6 @@ pub(super) fn attested_roots(
 ) -> BTreeMap<PublicKey, AttestedRoot> {
     let path = format!("{}?height={height}", paths::ATTESTATIONS);
     let sources = &sources[..sources.len().min(SOURCES_MAX)];
-    // Releases before 0.1.6 do not have the route.
     let answers = ask_all(sources, |source| {
         (source
             .client

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 
 /// A vote that arrives this soon after the start may have been sent before it.
 const IN_TRANSIT: Duration = Duration::from_millis(300);
-/// After this long, an absence would have been reported. That is all that a node of an earlier
-/// release can tell, or a follower, which does not get the late votes of a slow validator.
+/// After this long, an absence would have been reported. That is all that a follower can tell,
+/// because it does not get the late votes of a slow validator.
 const ABSENCE_NOTICED: Duration = Duration::from_secs(15);
 
 /// The names of the validators that have neither answered, nor voted since `begun`.
@@ -31,19 +31,14 @@ pub fn validators_without_new_vote(
         return Vec::new();
     };
     let waited = begun.elapsed();
-    let listed = match client.get_within::<Nodes>(paths::NODES, REMOTE_TIMEOUT) {
-        Ok(listed) => listed.nodes,
-        Err(error) if error.kind == client::ErrorKind::Unreachable => {
-            return vec![witness.name.clone()];
-        }
-        // Releases before peer protocol 8 do not have the route.
-        Err(_) => return Vec::new(),
+    let Ok(Nodes { nodes: listed, .. }) = client.get_within(paths::NODES, REMOTE_TIMEOUT) else {
+        return vec![witness.name.clone()];
     };
     let has_vote_times = listed.iter().any(|node| node.last_vote_age_ms.is_some());
     if !(witness.voting && has_vote_times) && waited >= ABSENCE_NOTICED {
         return Vec::new();
     }
-    // A script with a short --wait must still pass on a node of an earlier release.
+    // A script with a short --wait must still pass on a follower that gets no votes.
     let trusts_connections = !has_vote_times && is_last_try;
     let is_alive = |node: &ListedNode| {
         let age = node.last_vote_age_ms.map(Duration::from_millis);

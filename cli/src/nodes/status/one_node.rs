@@ -89,7 +89,7 @@ pub struct NodeStatus {
     pub block_hash: Option<BlockHash>,
     /// The number of transactions in that block.
     pub transactions: u64,
-    /// Those that users sent, without reports and receipts. Older programs do not say.
+    /// Those that users sent, without reports and receipts.
     pub sent_transactions: Option<u64>,
     /// The state root after that block.
     pub state_root: Option<StateRoot>,

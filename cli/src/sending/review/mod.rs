@@ -222,7 +222,6 @@ impl Review<'_> {
         if self.has_account(&key.address())? {
             return Ok(false);
         }
-        // A node of release 1807688 does not name its peers.
         let upgrade = self.get::<api::Upgrade>(paths::UPGRADE);
         let connected = upgrade.map(|upgrade| upgrade.connected).unwrap_or_default();
         if self.has_account(&Address(key.0))? || connected.contains(&Address(key.0)) {

@@ -48,10 +48,10 @@ pub fn check(review: &Review<'_>, changes: &[(Address, Power)]) -> Result {
     let mut first_height = None;
     loop {
         match review.get::<api::Upgrade>(paths::UPGRADE) {
-            Ok(upgrade) if !upgrade.following.is_empty() => running.extend(upgrade.following),
+            Ok(upgrade) => running.extend(upgrade.following),
             Err(failure) if failure.exit == Exit::Unreachable => return Err(failure),
-            // Nothing shows whether a node of release 1807688 has a future validator as a peer.
-            _ => running.extend(after.keys().filter(|node| !before.contains_key(node))),
+            // The signatures below still show which of the present validators run.
+            Err(_) => {}
         }
         // A peer whose signer is down follows the chain, too.
         let absence = review.get::<api::Status>(paths::STATUS)?.absence;

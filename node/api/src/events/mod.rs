@@ -256,7 +256,7 @@ fn undone_alarm(api: &Api, first: Height) -> Option<Bytes> {
         .find(|range| (*range.start()..=range.end().after(UNKNOWN_BLOCKS_MAX)).contains(&height))?;
     let from = undone.start();
     let to = undone.end();
-    let mut event = serde_json::json!(types::Event::Alarm(types::Alarm {
+    text::encode(types::Event::Alarm(types::Alarm {
         alarm: types::Alarm::BLOCKS_UNDONE.into(),
         height,
         message: format!(
@@ -265,12 +265,7 @@ fn undone_alarm(api: &Api, first: Height) -> Option<Bytes> {
         own_root: None,
         other_root: None,
         subject: from.to_string(),
-    }));
-    // Released programs with a filter take every event for a block. To them this one is empty.
-    for list in ["transaction_ids", "details"] {
-        event[list] = serde_json::json!([]);
-    }
-    text::encode_as("alarm", None, &event)
+    }))
 }
 
 impl Listener {

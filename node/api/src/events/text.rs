@@ -20,11 +20,7 @@ pub(super) fn encode(event: types::Event) -> Option<Bytes> {
     encode_as(event.name(), id, &event)
 }
 
-pub(super) fn encode_as(
-    name: &str,
-    id: Option<Height>,
-    event: &impl serde::Serialize,
-) -> Option<Bytes> {
+fn encode_as(name: &str, id: Option<Height>, event: &impl serde::Serialize) -> Option<Bytes> {
     let data = serde_json::to_string(event);
     let data = data.inspect_err(|error| tracing::warn!(target: "node::api::events", %error, name, "failed to encode an event"));
     let id = id.map_or_else(String::new, |height| format!("id: {height}\n"));

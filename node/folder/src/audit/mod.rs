@@ -105,9 +105,6 @@ pub enum MissingEvidence {
     UnusableSnapshot,
 }
 
-#[deprecated(note = "use `AuditReport`")]
-pub type Report = AuditReport;
-
 /// The first invalid or missing block.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Fault {

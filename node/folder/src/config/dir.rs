@@ -75,8 +75,6 @@ layout! {
     validators: "validators",
     /// Exists if a restore has given this node's key to another chain. It says to which.
     replaced: "replaced",
-    /// Locked by the process that runs the node.
-    lock_file: "lock",
     /// The API token: a client needs it to change the running node.
     token_file: "api-token",
     /// The nodes of a testnet, written by its launcher.

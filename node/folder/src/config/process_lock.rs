@@ -6,8 +6,7 @@
 //! contains the path at which the node was started. A held lock means that the node runs, also if
 //! the kernel hides the holder because it is in another container.
 //!
-//! `run.json` has the addresses, and counts only if it names that process. Release 1807688 does not
-//! know `process.lock`. Its node is the process in `run.json`, if that has this folder's `lock` open.
+//! `run.json` has the addresses, and counts only if it names that process.
 
 use super::{ConfigError, NodeDir, RunInfo};
 use crate::platform::{Process, ProcessState};
@@ -18,7 +17,7 @@ use rustix::{
 };
 use std::{
     ffi::OsString,
-    fs::{self, File, TryLockError},
+    fs::{self, File},
     io::{self, Read},
     os::unix::{
         ffi::{OsStrExt, OsStringExt},
@@ -98,7 +97,16 @@ impl ProcessLock {
 impl NodeDir {
     /// The process that runs the node of this folder. It may still be starting.
     pub fn process(&self) -> Option<Process> {
-        self.lock_holder().or_else(|| self.process_of_release())
+        let path = self.path().join(PROCESS_LOCK);
+        let wanted = Flock::from(FlockType::WriteLock);
+        let pid = fcntl_getlk(File::open(&path).ok()?, &wanted).ok()??.pid;
+        // A copy made of hard links shares the lock with its original.
+        let shares_lock = |other: PathBuf| is_same_file(&other.join(PROCESS_LOCK), &path);
+        if self.started_elsewhere().is_some_and(shares_lock) {
+            return None;
+        }
+        let pid = pid.and_then(|pid| pid.as_raw_pid().try_into().ok());
+        Some(pid.map_or(Process::HIDDEN, Process::with_id))
     }
 
     /// The addresses of this folder's node, if it runs and has bound its ports.
@@ -138,38 +146,6 @@ impl NodeDir {
         let path = PathBuf::from(OsString::from_vec(bytes));
         (path.is_absolute() && !is_same_file(&path, self.path())).then_some(path)
     }
-
-    fn lock_holder(&self) -> Option<Process> {
-        let path = self.path().join(PROCESS_LOCK);
-        let wanted = Flock::from(FlockType::WriteLock);
-        let pid = fcntl_getlk(File::open(&path).ok()?, &wanted).ok()??.pid;
-        // A copy made of hard links shares the lock with its original.
-        let shares_lock = |other: PathBuf| is_same_file(&other.join(PROCESS_LOCK), &path);
-        if self.started_elsewhere().is_some_and(shares_lock) {
-            return None;
-        }
-        let pid = pid.and_then(|pid| pid.as_raw_pid().try_into().ok());
-        Some(pid.map_or(Process::HIDDEN, Process::with_id))
-    }
-
-    /// The node, if release 1807688 or an earlier one runs it.
-    fn process_of_release(&self) -> Option<Process> {
-        let process = self.run_info()?.writer();
-        let lock = self.lock_file();
-        let is_lock = |file: &PathBuf| {
-            file.file_name() == lock.file_name()
-                && file.parent().is_some_and(|p| is_same_file(p, self.path()))
-        };
-        let is_ours = match process.open_files() {
-            Ok(files) => files.iter().any(is_lock),
-            // It belongs to another user, so it gets no signal in any case.
-            Err(e) if e.kind() == io::ErrorKind::PermissionDenied => {
-                process.is_alive() && is_locked(&lock)
-            }
-            Err(_) => false,
-        };
-        (is_ours && process.is_alive()).then_some(process)
-    }
 }
 
 /// Waits until the processes of these folders that were just killed have released their locks and
@@ -189,11 +165,6 @@ pub fn wait_for_ending_processes<'a>(dirs: impl IntoIterator<Item = &'a NodeDir>
             std::thread::sleep(POLL_INTERVAL);
         }
     }
-}
-
-fn is_locked(path: &Path) -> bool {
-    let file = File::open(path);
-    file.is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
 }
 
 /// Whether both paths lead to one file or folder, whatever their case and their links.

@@ -22,7 +22,7 @@ pub fn read_faults(testnet: &Path) -> Result<Vec<TestnetFault>, ConfigError> {
     Ok(faults)
 }
 
-/// Without faults this removes the file, which earlier releases do not expect in a testnet.
+/// Without faults this removes the file.
 pub fn write_faults(testnet: &Path, faults: &[TestnetFault]) -> Result<(), ConfigError> {
     let path = testnet.join(FAULTS_FILE);
     if !faults.is_empty() {

@@ -2,8 +2,7 @@
 //!
 //! A peer's status has only the peer's own last block. So a node whose last block looks old asks
 //! its peers for the highest certified header that they know of. The clock decides only when to
-//! ask: the node counts as behind once it has verified such a header. Earlier releases answer that
-//! they have none.
+//! ask: the node counts as behind once it has verified such a header.
 
 use super::{branches::is_abandoned, statuses::HEAD_BYTES_MAX};
 use crate::runtime::{

@@ -23,7 +23,7 @@ class Server(ThreadingHTTPServer):
 
 
 def without_paths(node: str, pattern: str) -> AbstractContextManager[str]:
-    """Makes a node look like one of a release that lacks some paths."""
+    """Makes a node answer `not_found` for some paths."""
     return proxy(node, lambda path, _: (404, UNKNOWN_PATH) if re.search(pattern, path) else None)
 
 

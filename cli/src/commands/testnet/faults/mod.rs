@@ -201,9 +201,7 @@ pub(super) fn check_supported(node: &NodeStatus) -> Result {
         return Ok(());
     }
     let name = &node.name;
-    let message = format!(
-        "{name} cannot apply faults: it runs an older release, or `tintype testnet` did not start it"
-    );
+    let message = format!("{name} cannot apply faults, because `tintype testnet` did not start it");
     Err(Failure::failed("faults_unsupported", message)
         .help(format!("restart it with `tintype testnet restart {name}`")))
 }

@@ -56,7 +56,7 @@ impl SavedAnswer<'_> {
             let validators = Vec::from_iter(sets.current.iter());
             json!({"validators": validators, "total_power": sets.current.total()})
         })?;
-        // Released programs read this field, but the proof does not cover it.
+        // The proof does not cover the names.
         for validator in checked.proven["validators"]
             .as_array_mut()
             .into_iter()
