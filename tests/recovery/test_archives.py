@@ -5,7 +5,7 @@ from harness.proxy import without_paths
 from harness.scene import ACCOUNTS, LAST_VALID, PAY, PAYEE, Network, Scene, ids, outcomes
 
 from tintype import CreateSpace, Put, TakeSnapshot, Transaction, Transfer
-from tintype.transactions import ReportWaiting
+from tintype.operations import ReportWaiting
 
 SMALL_BLOCKS = {"block_bytes_max": 8192, "transaction_bytes_max": 4096}
 SMALL_PAGES = SMALL_BLOCKS | {"block_bytes_max": 32_768}

@@ -20,7 +20,7 @@ from promises import Promise, expect
 from tintype import Put, Transaction
 from tintype.blocks import OUTCOMES, Certificate, Header
 from tintype.codec import U32, U64, Hash, decode
-from tintype.transactions import ReportWaiting
+from tintype.operations import ReportWaiting
 
 FILE_HEADER_BYTES, RECORD_HEADER_BYTES = 56, 36
 # After the block's hash, the protocol version and the chain id.

@@ -19,10 +19,8 @@ export const history = {
    * `failed` adds the failed calls of a program.
    * @type {(chain: Chain, of: Parameters<Client['history']>[0], local: any, at?: number, failed?: boolean) => Promise<any>}
    */
-  async load({ client, genesis }, of, local, at, failed = false) {
-    // Nodes of earlier releases refuse this parameter, so it is sent only where there is a past.
-    const past = Boolean(genesis.continues);
-    const read = (page) => client.history(of, { ...page, verify: false, past, failed, allowIncomplete: true });
+  async load({ client }, of, local, at, failed = false) {
+    const read = (page) => client.history(of, { ...page, verify: false, failed, allowIncomplete: true });
     try {
       // Each transaction links to its page, which verifies it.
       const before = at === undefined ? undefined : `${at + 1}-0`;

@@ -20,8 +20,8 @@ export const keyOrder = {
       const { records, next } = await client.range(space, { ...range, height: page.height, limit: list.length(local, 'Records') });
       return { records, hasMore: next !== null, remark: 'a node says that none is missing' };
     } catch (/** @type {any} */ error) {
-      // A node of an earlier release cannot sort, and no URL can name some spaces.
-      if (!isAll || !['not_found', 'bad_request'].includes(error.code)) throw error;
+      // No URL can name some spaces.
+      if (!isAll || error.code !== 'bad_request') throw error;
       return { records: page.records, hasMore: true, remark: 'not sorted' };
     }
   },

@@ -10,7 +10,7 @@ import { card, columns, empty } from './parts.js';
 const TITLES = ['Peer', 'Role', 'Address', 'Direction', 'Version'].map((text) => ({ text }));
 const KNOWN_TITLES = ['Node', 'Role', 'API', 'Connected'].map((text) => ({ text }));
 
-/** @typedef {{ url: string, listed: any, peers?: any[], nodes?: any[] }} Members what the node at `url` says. One of an earlier release says nothing */
+/** @typedef {{ url: string, listed: any, peers?: any[], nodes?: any[] }} Members what the node at `url` says, as far as it answers */
 /** @typedef {(key: string) => string | undefined} NameOf the name in the record of a node */
 
 export const members = {

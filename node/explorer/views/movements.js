@@ -61,7 +61,7 @@ export const movementsOfAccount = {
     try {
       return { newest: (local.movements = await extend(client, address, height, local.movements)) };
     } catch (error) {
-      // A node can keep no history, or run an earlier release. What was read before stays.
+      // A node can keep no history. What was read before stays.
       return { newest: local.movements, error };
     }
   },

@@ -4,7 +4,7 @@
 // fee. The lookup after a failure finds the transaction that has won a race.
 
 import { TintypeError } from './error.js';
-import { failureOf, meaningOf, operationsHash, REFERENCE_USED, referenceIn } from './meaning.js';
+import { failureOf, operationsHash, REFERENCE_USED, referenceIn } from './meaning.js';
 import { AT_ONE_NODE, isAbsence } from './references.js';
 
 /**
@@ -70,12 +70,4 @@ export function unknownResult({ code, message, details }) {
   if (code === 'timeout') return new TintypeError(code, message, SEND_AGAIN, { ...details, status: 'unknown' });
   const why = `no node says whether another transaction has applied the reference; this attempt got ${code}: ${message}`;
   return new TintypeError('timeout', why, SEND_AGAIN, { status: 'unknown', reason: code });
-}
-
-/** The nodes of older releases see only a write to a space without a name. @type {(error: TintypeError, operations: any[]) => TintypeError} */
-export function withUpgradeAdvice(error, operations) {
-  if (/name has 0 bytes|protocol 11/.test(error.message) && operations.some((one) => meaningOf(one).text)) {
-    error.help = 'references and memos need protocol 11: update the nodes, and run `tintype tx upgrade`';
-  }
-  return error;
 }

@@ -19,7 +19,7 @@ import { Key } from './keys.js';
 import { failureOf, meaningOf, PROGRAM_FAILED, REFERENCE_USED, referenceIn, REFERENCES_PROTOCOL, roleOf, withSalt } from './meaning.js';
 import { MixUps } from './mix-ups.js';
 import { isRecent, Notes } from './notes.js';
-import { FirstResult, unknownResult, withUpgradeAdvice } from './once.js';
+import { FirstResult, unknownResult } from './once.js';
 import { checkOperations, inOperation } from './operations.js';
 import { Payment } from './payment.js';
 import { programFailure } from './programs.js';
@@ -384,7 +384,7 @@ export class Sender {
     }
     const isUnpaid = OF_ACCOUNT.test(code) && ++payment.unpaid >= nodes;
     if (!isUnpaid && !INVALID.test(code)) return;
-    const error = withUpgradeAdvice(errorOf(answer, code), payment.operations);
+    const error = errorOf(answer, code);
     if (payment.isAccepted && INVALID.test(code) && payment.caller) {
       // It has failed for certain as soon as a transfer of nothing has used its nonce.
       payment.refusal = error;

@@ -121,7 +121,7 @@ test('a reference outlasts its key and its block, and a device adds a salt', asy
 
 test('before protocol 11, a reference is refused and a device adds no salt', async () => {
   const { client, key, to, pay } = await prepare(old);
-  await assert.rejects(pay(), { help: /need protocol 11.*tintype tx upgrade/ });
+  await assert.rejects(pay(), { message: /need protocol 11/, help: /tintype tx upgrade/ });
   assert.deepEqual(await kinds(client, await device(client, key).send({ kind: 'transfer', to, amount: 1 })), []);
   assert.equal(await client.unit(), null);
 });

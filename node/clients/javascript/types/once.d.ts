@@ -25,5 +25,3 @@ export declare class FirstResult {
 }
 /** To call it failed could make the caller pay in another way. @type {(error: TintypeError) => TintypeError} */
 export declare function unknownResult({ code, message, details }: TintypeError): TintypeError;
-/** The nodes of older releases see only a write to a space without a name. @type {(error: TintypeError, operations: any[]) => TintypeError} */
-export declare function withUpgradeAdvice(error: TintypeError, operations: any[]): TintypeError;

@@ -31,8 +31,9 @@ from tintype.errors import UnreachableError
 from tintype.genesis import Genesis
 from tintype.keys import SecretKey
 from tintype.node import Node
+from tintype.operations import Operation, Transfer
 from tintype.saved_fields import as_json
-from tintype.transactions import Operation, Transaction, Transfer
+from tintype.transactions import Transaction
 from tintype.tree import Entry, Proof, RequestedEntry, summary_of
 
 VALIDATOR = SecretKey("c1" * 32)

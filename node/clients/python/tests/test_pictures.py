@@ -16,8 +16,8 @@ from tintype.blocks import LightBlock
 from tintype.codec import decode
 from tintype.entries import PICTURES, hashed_key
 from tintype.light import TrustedHeader
+from tintype.operations import ReportWaiting
 from tintype.pictures import NodeReport, Picture, PicturesEntry
-from tintype.transactions import ReportWaiting
 from tintype.tree import verify_proof
 
 

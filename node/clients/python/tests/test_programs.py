@@ -38,7 +38,6 @@ class Programs(unittest.TestCase):
         self.assertEqual(tintype.call_of(operation), tintype.Call("escrow", "open", terms, 9))
         self.assertEqual(tintype.call_of(Put("", b"call/p/m/0", b"\xff")).arguments, b"\xff")
         self.assertEqual([action.kind for action in self.client.transaction(self.opened.id).actions], ["call"])
-        self.assertEqual(tintype.programs.target_of(operation), ("escrow", False))
         for other in (tintype.renounce("p"), Put("space", b"call/p/m/0", b"")):
             self.assertIsNone(tintype.call_of(other))
 

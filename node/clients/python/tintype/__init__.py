@@ -55,14 +55,7 @@ from .meaning import (
     call_of,
 )
 from .movements import Movement
-from .programs import call, deploy, program_address, renounce
-from .proof_checker import ProofChecker
-from .receipts import CallResult, Program, ProgramError, ProgramEvent, QueryResult, Receipt
-from .references import AppliedReference, Unit, memo
-from .saved_proof import VerifiedAnswer, verify_answer
-from .sender import Sender
-from .statement import ProvenParts, Statement, StatementLine
-from .transactions import (
+from .operations import (
     ActAs,
     Approve,
     ChangeParameters,
@@ -74,9 +67,16 @@ from .transactions import (
     Put,
     SetWriters,
     TakeSnapshot,
-    Transaction,
     Transfer,
 )
+from .programs import call, deploy, program_address, renounce
+from .proof_checker import ProofChecker
+from .receipts import CallResult, Program, ProgramError, ProgramEvent, QueryResult, Receipt
+from .references import AppliedReference, Unit, memo
+from .saved_proof import VerifiedAnswer, verify_answer
+from .sender import Sender
+from .statement import ProvenParts, Statement, StatementLine
+from .transactions import Transaction
 
 __all__ = [
     "Account",

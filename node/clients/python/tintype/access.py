@@ -4,8 +4,8 @@ from .codec import Address, PublicKey
 from .inputs import checked
 from .keys import role_in_this_program
 from .meaning import program_put
+from .operations import Put
 from .programs import checked_name
-from .transactions import Put
 
 _GIVEN = "_given"
 

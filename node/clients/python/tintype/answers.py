@@ -25,9 +25,10 @@ from .meaning import (
     role_of,
 )
 from .movements import Movement
+from .operations import ActAs, CreateSpace, Delete, Put, SetWriters, Transfer
 from .programs import program_address
 from .receipts import Receipt
-from .transactions import ActAs, CreateSpace, Delete, Put, SetWriters, Transaction, Transfer
+from .transactions import Transaction
 
 
 @dataclass(frozen=True)
@@ -78,11 +79,11 @@ class Status:
     """Whether the node follows the chain."""
     problems: tuple[str, ...]
     remedies: tuple[Remedy, ...] | None = field(default=None, compare=False)
-    """The least harmful first. `None` from a node of an earlier release."""
+    """The least harmful first."""
     notices: tuple[str, ...] | None = field(default=None, compare=False)
     """What is worth knowing although nothing is wrong, such as a saturated link."""
     faults: tuple[Fault, ...] | None = field(default=None, compare=False)
-    """The active faults. `None` from a node outside a testnet, or of an earlier release."""
+    """The active faults. `None` from a node outside a testnet."""
 
 
 @dataclass(frozen=True)

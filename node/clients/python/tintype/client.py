@@ -45,6 +45,7 @@ from .light import Checkpoint
 from .marks import BehindError, BlockMark, check_reached, head_from, read_head, read_light_block
 from .meaning import programs_of, uses_programs
 from .node import Node, api_path, nodes_at, waiting_once
+from .operations import Parameters
 from .programs import checked_method, checked_name, is_program, program_address, query_arguments
 from .proof_checker import HASH_DIGITS_MIN, Document, Page, ProofChecker, ProvenTransaction, checking, read_unproven
 from .receipts import Program, QueryResult, Receipt, query_result, reading
@@ -52,7 +53,6 @@ from .references import AppliedReference, Unit, is_absence, read_reference, read
 from .save_proof import ProofSource, reader_of
 from .saved_proof import verify_answer
 from .statement import Moment, Statement, StatementReader
-from .transactions import Parameters
 
 T = TypeVar("T")
 L = TypeVar("L", Account, Space, Record)
@@ -657,7 +657,7 @@ class Client:
         try:
             return self.ask(lambda node: read_unproven(LightBlock, node.get(path)))
         except Error:
-            # Earlier releases refuse the parameter. The caller reports the block that is missing.
+            # The caller reports the block that is missing.
             return None
 
 

@@ -31,7 +31,7 @@ class Evidence:
         self.is_trusted = client.checker.trust is not None
         self._client = client
         self._last_block: Block | None = None
-        # The nodes of a release that refuses `proof=true`. Their blocks prove the same.
+        # The nodes of release 0.1.7, which refuse `proof=true`. Their blocks prove the same.
         self._without_paths: set[Node] = set()
 
     def wait(self, node: Node, sent: Transaction, seconds: int, is_alone: bool) -> TransactionStatus:

@@ -26,7 +26,7 @@ from .errors import Error, InputError
 from .files import decode_text, read_file
 from .forms import parse_number
 from .keys import ADDRESS, PUBLIC_KEY, address_of
-from .transactions import Parameters
+from .operations import Parameters
 from .tree import Entry, fold, summary_of
 
 GENESIS_TAG, GENERATED_TAG = 0x10, 0x1A

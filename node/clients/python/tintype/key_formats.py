@@ -60,11 +60,6 @@ def read_key_file(content: str | bytes, name: str, passphrase: str | bytes | Non
     return KeyFile(_from_hex(text, name))
 
 
-def read_seed(content: str | bytes, name: str) -> bytes:
-    """For programs written against release d95cb58. `read_key_file` returns more."""
-    return read_key_file(content, name).seed
-
-
 def damaged(name: str) -> InputError:
     return _refused(name, "is damaged, or its secret does not belong to its public key", "copy it again")
 

@@ -27,9 +27,10 @@ from .meaning import (
     action_of,
     actions_of,
 )
+from .operations import ActAs, CreateSpace, Operation, Put, SetWriters, Transfer
 from .programs import program_address
 from .references import is_absence
-from .transactions import ActAs, CreateSpace, Operation, Put, SetWriters, Transfer, operation_name
+from .transactions import operation_name
 
 # Texts that are looked up one by one for one round of signing. For more, the list of all accounts
 # is read, unless it is longer than `ACCOUNTS_MAX`.

@@ -12,7 +12,7 @@ from http import HTTPStatus
 from .answers import TransactionStatus
 from .errors import Error, RefusedError, UndecidedError
 from .evidence import Evidence
-from .meaning import REFERENCE_USED, REFERENCES_SPACE, Note, actions_of, failure_of, operations_hash, reference_key
+from .meaning import REFERENCE_USED, REFERENCES_SPACE, failure_of, operations_hash, reference_key
 from .node import api_path
 from .operations import ActAs
 from .proof_checker import read_unproven
@@ -70,10 +70,6 @@ class FirstResults:
             return self.report(submission, first, all(one.id != first.id for one in submission.versions))
         if failure_of(error.code, submission.operations) == REFERENCE_USED:
             return _undecided(error, "behind")
-        # The nodes of older releases see only a write to a space without a name.
-        is_unknown = "name has 0 bytes" in error.message or "protocol 11" in error.message
-        if is_unknown and any(isinstance(one, Note) for one in actions_of(submission.operations)):
-            error.help = "references and memos need protocol 11: update the nodes, and run `tintype tx upgrade`"
         return error
 
 

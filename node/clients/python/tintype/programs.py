@@ -2,16 +2,13 @@
 
 import json
 import re
-from typing import NamedTuple
 
 from .codec import U64, tagged_hash
 from .entries import PLACE_TAG
 from .errors import InputError
 from .inputs import checked
-from .meaning import METHOD, NAME, ProgramAction, action_of, program_put
-from .meaning import Call as Call
-from .meaning import call_of as call_of
-from .transactions import Operation, Put
+from .meaning import METHOD, NAME, program_put
+from .operations import Put
 
 # The arguments of a query travel in the head of a request, with up to three bytes for each.
 QUERY_ARGUMENTS_BYTES_MAX = 8 << 10
@@ -75,18 +72,3 @@ def query_arguments(arguments: object) -> str:
         message = f"a query may have {QUERY_ARGUMENTS_BYTES_MAX} bytes of arguments"
         raise InputError("malformed", message, "make a dry run of the call")
     return text
-
-
-class Target(NamedTuple):
-    """The program that an operation is about."""
-
-    program: str
-    is_free_call: bool
-
-
-def target_of(operation: Operation) -> Target | None:
-    """For programs written against release d95cb58. `action_of` returns more."""
-    action = action_of(operation)
-    if not isinstance(action, ProgramAction):
-        return None
-    return Target(action.program, isinstance(action, Call) and action.amount == 0)

@@ -59,8 +59,9 @@ from .genesis import Genesis
 from .inclusion import Inclusion
 from .inputs import checked, checked_key, wrong_type
 from .light import Checkpoint, Past, TrustedHeader, Unproven, UnsupportedProtocol, check_protocol, follow
+from .operations import Parameters
 from .receipts import Receipt, receipt_in
-from .transactions import Parameters, Transaction
+from .transactions import Transaction
 from .tree import Entry, verify_proof, verify_range
 
 A = TypeVar("A")

@@ -10,7 +10,6 @@ from dataclasses import dataclass
 from typing import Any
 
 from .errors import NotVerifiedError, RefusedError
-from .meaning import FAILED_OUTCOME as FAILED_OUTCOME
 from .meaning import PROGRAM_FAILED, ReceiptsPage, action_of
 from .programs import program_address
 from .transactions import Transaction

@@ -14,8 +14,8 @@ from dataclasses import replace
 
 from .answers import TransactionStatus
 from .errors import Error, RefusedError
+from .operations import Operation
 from .submission import Outcome, Submission
-from .transactions import Operation
 
 # After this time, the caller may have seen the result elsewhere, and mean a new payment.
 TAKE_OVER_SECONDS = 600.0

@@ -57,10 +57,11 @@ from .meaning import PROGRAM_FAILED, failure_of
 from .mix_ups import MixUps
 from .node import Node
 from .once import FirstResults
+from .operations import Operation, Transfer
 from .repeats import Call, Notes
 from .salts import add_salts, can_salt
 from .submission import BARRED, WRONG_CHAIN, WRONG_KEY, Outcome, Submission, given_up_error
-from .transactions import Operation, Transaction, Transfer
+from .transactions import Transaction
 from .verdicts import INVALID, submit
 from .window import Window
 
@@ -497,7 +498,7 @@ class SendLoop:
         if is_hopeless or not self._lacks_proof:
             if user := evidence.user_of_nonce(last):
                 return self._settle(submission, user)
-            # A node of an earlier release has no such proof, but finds an earlier version by its bytes.
+            # A node of release 0.1.7 has no such proof, but finds an earlier version by its bytes.
             for status in submit(node, submission.versions[:-1]) if len(submission.versions) > 1 else ():
                 if status.height is not None:
                     return self._settle(submission, evidence.confirm(node, status, is_alone=True))

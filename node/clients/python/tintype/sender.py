@@ -20,6 +20,7 @@ from .inputs import checked, checked_secret_key, refuse_seed, role_for, wrong_ty
 from .keys import SecretKey
 from .meaning import naming_account, with_reference, without_salt
 from .mix_ups import bare_in
+from .operations import Operation, Transfer
 from .programs import call
 from .receipts import Receipt
 from .references import NO_REFERENCE, checked_reference
@@ -27,7 +28,7 @@ from .references import memo as memo_operation
 from .repeats import Call, Notes
 from .send_loop import SendLoop
 from .submission import Future, Submission
-from .transactions import Operation, Transaction, Transfer, checked_operations
+from .transactions import Transaction, checked_operations
 
 TRANSACTION_BYTES_MAX = 1 << 20
 # The bytes of a signed transaction without operations.

@@ -10,7 +10,8 @@ from .errors import Error, UndecidedError
 from .meaning import reference_in
 from .mix_ups import Bare
 from .node import Node
-from .transactions import Operation, Transaction
+from .operations import Operation
+from .transactions import Transaction
 
 if TYPE_CHECKING:
     from .repeats import Call

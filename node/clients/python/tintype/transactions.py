@@ -11,20 +11,11 @@ from .codec import U64, Hash, Signature, decode, encode, encode_as, tagged_hash
 from .inputs import Roles, checked, checked_secret_key, only_seeds, refuse_seed, role_for, wrong_type
 from .keys import SecretKey, address_of, verify
 from .meaning import account_named_by, naming_account
-from .operations import ActAs as ActAs
-from .operations import Approve as Approve
-from .operations import ChangeParameters as ChangeParameters
-from .operations import ChangeValidator as ChangeValidator
-from .operations import CreateSpace as CreateSpace
-from .operations import Delete as Delete
-from .operations import Operation as Operation
-from .operations import Parameters as Parameters
-from .operations import Proposal as Proposal
-from .operations import Put as Put
-from .operations import ReportWaiting as ReportWaiting
-from .operations import SetWriters as SetWriters
-from .operations import TakeSnapshot as TakeSnapshot
-from .operations import Transfer as Transfer
+from .operations import (
+    Approve,
+    ChangeValidator,
+    Operation,
+)
 
 SIGNED_TAG = 0x12
 ID_TAG = 0x13
