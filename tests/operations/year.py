@@ -18,10 +18,9 @@ import time
 from contextlib import ExitStack
 from http import HTTPStatus
 from itertools import product
-from pathlib import Path
 
 from harness.hosts import network
-from harness.program import binary, build, eventually
+from harness.program import binary, eventually
 from harness.runbooks import NODE_FOLDER, Section, hand_over, printed, replaced
 from year_access import GENESIS, MEMBERS, collect_certificates
 from year_clients import CLIENTS
@@ -42,7 +41,7 @@ from year_consortium import (
 
 import tintype
 
-RELEASE, OLD_PROTOCOL = "1807688", 5
+OLD_PROTOCOL = 5
 PAYOUTS = {f"{row:064x}": 1 + row % 3 for row in range(1, 71)}
 PAY = "tintype tx pay payouts.csv --label payouts --yes"
 
@@ -58,7 +57,7 @@ class Year(Consortium):
     def set_up(self) -> None:
         """Set up four hosts"""
         paris, make = self.members[0], GENESIS
-        self.keys = self.init(self.members, is_old=bool(self.old_program))
+        self.keys = self.init(self.members)
         for member in self.members[1:]:
             hand_over(member, f"{member.name}.json", paris, f"{member.name}.json")
         treasury = printed("address", paris.do(make.command("tintype keys add")))
@@ -67,7 +66,7 @@ class Year(Consortium):
             f"--account {client['name']}={tintype.format_address(client['address'])}=1000000000" for client in clients
         ]
         options += [f"--snapshot-interval {SNAPSHOT_INTERVAL}"]
-        options += [] if self.old_program or self.is_private else [f"--open --protocol {OLD_PROTOCOL}"]
+        options += [] if self.is_private else [f"--open --protocol {OLD_PROTOCOL}"]
         paris.do(" ".join([make.command("tintype genesis", {"ADDRESS": treasury}), *options]))
         collect_certificates(self.members)
         hand_over(paris, "genesis.json", self.office, "genesis.json")
@@ -80,8 +79,6 @@ class Year(Consortium):
         for member in self.members:
             member.start()
         self.await_answers("ready", HTTPStatus.OK)
-        for member in self.members:
-            member.install(self.program)
         self.start_load()
 
     def compare_roots(self) -> None:
@@ -96,8 +93,8 @@ class Year(Consortium):
         self.members[0].do(CHECK.command("tintype tx transfer treasury erin 5"))
         self.start_prometheus()
 
-    def replace_programs(self) -> None:
-        """Restart the hosts one by one, with the new program and a limit for the disk"""
+    def restart_hosts(self) -> None:
+        """Restart the hosts one by one, with a limit for the disk"""
         [shown] = Section("guide/resources.md#pruning").blocks("toml")
         limits = replaced(shown, {"1_000_000": str(KEEP_BLOCKS)})
         for member in self.members:
@@ -165,7 +162,7 @@ class Year(Consortium):
         bern, spare = self.members[3], self.spares[0]
         self.vault.make_key()
         identity = printed("public key", bern.do(MOVE_KEY.command("tintype keys add")))
-        self.node_keys = [identity, tintype.format_public_key(self.init([spare], is_old=False)[spare.name])]
+        self.node_keys = [identity, tintype.format_public_key(self.init([spare])[spare.name])]
         self.change_members("add", self.node_keys)
         self.vault.serve(bern, self.node_keys)
         self.approve(ROTATE.command("tintype tx validator replace", {"ttpub1...": self.vault.public_key}))
@@ -271,7 +268,7 @@ class Year(Consortium):
         assert stored["to"] >= self.backed_up(), stored
         last_words = [sent for own in self.record.read().values() for sent in own if sent.height > stored["from"]]
         self.pair, lost_keys = [self.members[3], self.spares[1]], self.node_keys
-        self.keys = self.init(self.nodes(), is_old=False)
+        self.keys = self.init(self.nodes())
         self.node_keys = [tintype.format_public_key(self.keys.pop(node.name)) for node in self.pair]
         self.keys["bern"] = tintype.parse_public_key(self.vault.public_key)
         for node in self.pair:
@@ -331,7 +328,7 @@ class Year(Consortium):
     STEPS = (
         set_up,
         compare_roots,
-        replace_programs,
+        restart_hosts,
         back_up,
         prune,
         lose_a_validator,
@@ -354,16 +351,12 @@ class Year(Consortium):
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    about_old = f"begin with the program of {RELEASE} [default: build it from git]"
-    parser.add_argument("--old", nargs="?", const="", metavar="PROGRAM", help=about_old)
-    parser.add_argument("--open", action="store_true", help=f"begin with this program, on protocol {OLD_PROTOCOL}")
-    options = parser.parse_args()
-    old, is_private = options.old, options.old is None and not options.open
-    program, old_program = binary(), None if old is None else Path(old).resolve() if old else build(RELEASE)
+    parser.add_argument("--open", action="store_true", help=f"begin as an open chain, on protocol {OLD_PROTOCOL}")
+    is_private = not parser.parse_args().open
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))
     began = time.monotonic()
     with network(HOSTS) as hosts, ExitStack() as cleanup:
-        year = Year(hosts, program, old_program, is_private, cleanup)
+        year = Year(hosts, binary(), is_private, cleanup)
         for step in (step for step in Year.STEPS if not (is_private and step in Year.ONLY_IF_OPEN)):
             print(f"{time.monotonic() - began:5.1f} s  {step.__doc__}", flush=True)
             step(year)

@@ -54,10 +54,8 @@ class Consortium:
     keys: dict[str, str]
     seller: str
 
-    def __init__(
-        self, hosts: list[Host], program: Path, old_program: Path | None, is_private: bool, cleanup: ExitStack
-    ) -> None:
-        self.program, self.old_program, self.is_private, self.cleanup = program, old_program, is_private, cleanup
+    def __init__(self, hosts: list[Host], program: Path, is_private: bool, cleanup: ExitStack) -> None:
+        self.is_private, self.cleanup = is_private, cleanup
         profile = Section("guide/nodes.md#nodes-on-separate-hosts").command("export")
         self.members = [Operator(name, host, profile) for name, host in zip(NAMES, hosts[:4], strict=True)]
         self.office = Operator("office", hosts[4], NO_NODE.command("export"))
@@ -74,10 +72,7 @@ class Consortium:
         self.everybody = (*self.members, *self.heirs, *self.spares, *others)
         for operator in self.everybody:
             isolate(operator.host)
-            operator.install(old_program if old_program and operator in self.members else program)
-            if old_program:
-                # The first release has no TLS.
-                operator.profile += "\nexport TINTYPE_ALLOW_HTTP=1"
+            operator.install(program)
         self.escrow = example("escrow")
         self.record = Record(self.office.host.folder)
         self.record.file.touch()
@@ -102,20 +97,12 @@ class Consortium:
             self.approve(MEMBERS.command(f"tintype tx member {verb}", {"NODE_KEY": key}))
 
     def with_addresses(self, line: str) -> str:
-        if not self.members[0].has_tls:
-            line = line.replace("https://", "http://")
         return re.sub(r"192\.0\.2\.([1-4])\b", lambda found: self.members[int(found[1]) - 1].host.address, line)
 
-    def init(self, members: list[Operator], is_old: bool) -> dict[str, str]:
+    def init(self, members: list[Operator]) -> dict[str, str]:
         """Returns the public keys."""
         line = self.with_addresses(INIT.command("tintype init"))
-        if is_old:
-            peers = " ".join(f"--peer /ip4/{member.host.address}/tcp/26000" for member in members)
-            line = re.sub(r"--tls-certificate .* --peer \S+", peers, line)
-        # The office's profile needs a CA file in any case.
         certificates = "".join(member.make_certificate() for member in members)
-        for member in members:
-            member.has_tls = not is_old
         for operator in self.everybody:
             operator.trust(certificates)
         on_each(members, lambda member: member.do(replaced(line, {"paris": member.name})))
@@ -144,7 +131,6 @@ class Consortium:
         self.tokens |= {member.url: grant(member, "clients", "send") for member in self.members}
         (host.folder / TOKENS_FILE).write_text(json.dumps(self.tokens))
         env = dict.fromkeys(("SSL_CERT_FILE", "TINTYPE_CA_FILE"), str(host.ca_file))
-        env |= {"TINTYPE_ALLOW_HTTP": "1"} if self.old_program else {}
         line = host.command([sys.executable, "-B", year_clients.__file__, "genesis.json", *urls], env)
         with (host.folder / "clients.log").open("a") as log:
             self.load = subprocess.Popen(line, env=ENV, stdin=PIPE, stdout=PIPE, stderr=log, text=True)

@@ -1,17 +1,35 @@
-"""Records the data, the interface and the examples of a release, with its own program."""
+"""Records the data of a release with its own binary, and its documented commands and examples."""
 
 import argparse
 import shutil
 import subprocess
+import tarfile
 import tempfile
 from pathlib import Path
 
 import further_chains
-import interface
 from harness import fixtures
 from harness.program import RELEASES, ROOT, build, sandbox, source_of
 
 EXAMPLES = ("ledger", "cli/client", "node/clients/python", "node/clients/javascript")
+PASTED_PAGES = ("README.md", "docs/guide/testnet.md", "docs/guide/books.md")
+REFERENCE_PAGES = (
+    "docs/reference/commands.md",
+    "docs/reference/configuration.md",
+    "docs/reference/errors.md",
+    "docs/monitoring.md",
+)
+# The gate reads these from a file, because a shallow clone is missing the release's commit.
+DOCUMENTS = RELEASES / "last_release.tar.xz"
+
+
+def save_documents(commit: str) -> None:
+    with source_of(commit) as source, tarfile.open(DOCUMENTS, "w:xz") as archive:
+        for page in PASTED_PAGES + REFERENCE_PAGES:
+            archive.add(source / page, page)
+        for library in EXAMPLES:
+            for example in sorted((source / library / "examples").iterdir()):
+                archive.add(example, f"examples/{example.name}")
 
 
 def main() -> None:
@@ -19,7 +37,6 @@ def main() -> None:
     parser.add_argument("commit")
     parser.add_argument("--binary", type=Path, help="the release's program [default: build it from git]")
     parser.add_argument("--s3-binary", type=Path, help="the same with the feature s3, if --binary lacks it")
-    parser.add_argument("--no-data", action="store_true", help="record only the interface and the examples")
     args = parser.parse_args()
     resolve = ["git", "rev-parse", "--verify", "--quiet", f"{args.commit}^{{commit}}"]
     commit = subprocess.run(resolve, cwd=ROOT, stdout=subprocess.PIPE, text=True).stdout[:7]
@@ -28,18 +45,14 @@ def main() -> None:
     if (RELEASES / commit).exists():
         parser.error(f"{commit} is already recorded, and a recording never changes")
     binary = args.binary.resolve() if args.binary else build(commit, "s3")
-    with source_of(commit) as source, tempfile.TemporaryDirectory() as temporary:
+    with tempfile.TemporaryDirectory() as temporary:
         staged = Path(temporary, commit)
-        for library in EXAMPLES:
-            if (examples := source / library / "examples").exists():
-                shutil.copytree(examples, staged / "examples", dirs_exist_ok=True)
-        if not args.no_data:
-            further_chains.write(binary, staged)
-            with sandbox(binary) as program:
-                fixtures.write(program, (args.s3_binary or binary).resolve(), staged / fixtures.FILE)
-        interface.save(interface.observe(binary, source), staged / interface.FILE)
-        interface.save_declarations(binary, source, staged / interface.DECLARATIONS_FILE)
+        staged.mkdir()
+        further_chains.write(binary, staged)
+        with sandbox(binary) as program:
+            fixtures.write(program, (args.s3_binary or binary).resolve(), staged / fixtures.FILE)
         shutil.move(staged, RELEASES)
+    save_documents(commit)
     print(f"recorded {(RELEASES / commit).relative_to(ROOT)}")
 
 

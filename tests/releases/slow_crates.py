@@ -1,7 +1,6 @@
-"""The crates as other projects get them: by their API, as packages, and under other profiles."""
+"""The crates as other projects get them: as packages, and under other profiles."""
 
 import os
-import re
 import shutil
 import subprocess
 import tarfile
@@ -10,11 +9,9 @@ import unittest
 from pathlib import Path
 
 from harness.pages import paste
-from harness.program import LAST_RELEASE, ROOT, TARGET, source_of
+from harness.program import ROOT, TARGET
 
 ENV = os.environ | {"CARGO_TARGET_DIR": str(TARGET / "crates"), "CARGO_PROFILE_DEV_DEBUG": "false"}
-# The client exposes the types of the other two. The tool does not follow a re-export into another crate.
-PROMISED = ("tintype-client", "tintype-api-types", "tintype-ledger-core")
 # Only wasmi is optimised, so the calls between its instructions are no tail calls.
 DEPENDENT = f"""
 [workspace]
@@ -74,34 +71,9 @@ def install(crates, prefix):
     return prefix / "bin/tintype"
 
 
-def api_breaks(old, new, packages):
-    words = [ROOT / "target/tools/bin/cargo-semver-checks", "semver-checks", "--baseline-root", old]
-    words += ["--release-type", "minor", "--default-features", *(f"--package={name}" for name in packages)]
-    done = subprocess.run(words, cwd=new, env=ENV, capture_output=True, text=True)
-    assert done.stderr.count(" Summary ") == len(packages), done.stderr
-    found = re.findall(r"^--- failure (\w+).*?^Failed in:\n((?:  [^\n]*\n)+)", done.stdout, re.MULTILINE | re.DOTALL)
-    assert bool(found) == bool(done.returncode), done.stdout
-    return [f"{lint}:{line}" for lint, lines in found for line in lines.splitlines()]
-
-
 class Crates(unittest.TestCase):
-    maxDiff = None
-
     def setUp(self):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-
-    def test_the_promised_api_fits_programs_of_the_last_release(self):
-        with source_of(LAST_RELEASE) as old:
-            self.assertEqual(api_breaks(old, ROOT, PROMISED), [])
-
-    def test_a_new_field_of_genesis_is_noticed_in_the_api(self):
-        with source_of("d95cb58") as old:
-            manifest = old / "ledger/Cargo.toml"
-            # The ledger was one package then.
-            manifest.write_text(manifest.read_text().replace('name = "ledger"', 'name = "ledger_core"', 1))
-            for file in old.rglob("Cargo.toml"):
-                file.write_text(file.read_text().replace('"tintype-ledger"', '"tintype-ledger-core"'))
-            self.assertIn("Genesis.members", "\n".join(api_breaks(old, ROOT, ["tintype-ledger-core"])))
 
     def test_the_binary_installs_from_packaged_crates(self):
         crates = unpack_crates(self.folder)

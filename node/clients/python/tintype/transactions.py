@@ -11,11 +11,7 @@ from .codec import U64, Hash, Signature, decode, encode, encode_as, tagged_hash
 from .inputs import Roles, checked, checked_secret_key, only_seeds, refuse_seed, role_for, wrong_type
 from .keys import SecretKey, address_of, verify
 from .meaning import account_named_by, naming_account
-from .operations import (
-    Approve,
-    ChangeValidator,
-    Operation,
-)
+from .operations import Approve, ChangeValidator, Operation
 
 SIGNED_TAG = 0x12
 ID_TAG = 0x13

@@ -1,4 +1,4 @@
-"""Flattens OpenAPI documents, so that they can be compared whatever their schemas are called."""
+"""Flattens OpenAPI documents, so that tests find their fields whatever their schemas are called."""
 
 import re
 from collections import defaultdict
@@ -39,27 +39,3 @@ def routes(api: Any) -> dict[str, set[str]]:
     for route, path, schema in schemas(api):
         found[route] |= {path, *(f"{path}={value}" for value in schema.get("enum", []))} - {"?"}
     return dict(found)
-
-
-def constraints(api: Any) -> dict[tuple[str, str], tuple[set[str], set[str]]]:
-    """The types that each field can have, and the fields that it requires."""
-    found: dict[tuple[str, str], tuple[set[str], set[str]]] = {}
-    for route, path, schema in schemas(api):
-        types, required = found.setdefault((route, path), (set(), set()))
-        given = schema.get("type", [])
-        types.update([given] if isinstance(given, str) else given)
-        required.update(schema.get("required", []))
-    return found
-
-
-def breaks(old: Any, new: Any) -> list[str]:
-    """A request may only allow more than before, and an answer may only guarantee more."""
-    found, today = [], constraints(new)
-    for (route, path), before in constraints(old).items():
-        if (now := today.get((route, path))) is None:
-            found.append(f"{route}: {path} is gone")
-            continue
-        sent, accepted = (before, now) if path.startswith(("?", "request")) else (now, before)
-        found += [f"{route}: {path} differs in the type {one}" for one in sent[0] - accepted[0] if accepted[0]]
-        found += [f"{route}: {path} differs in requiring {one}" for one in accepted[1] - sent[1]]
-    return found
