@@ -3,8 +3,7 @@
 use super::{bytes_of, uses_linux};
 use rustix::process::{Pid, Signal, kill_process};
 use std::{
-    fs, io,
-    path::PathBuf,
+    fs,
     process::{Command, Stdio},
 };
 
@@ -67,15 +66,6 @@ impl Process {
     pub fn signal(self, signal: Signal) -> rustix::io::Result<()> {
         let pid = i32::try_from(self.pid).ok().and_then(Pid::from_raw);
         kill_process(pid.ok_or(rustix::io::Errno::SRCH)?, signal)
-    }
-
-    /// The present paths of the files that it has open. Only Linux tells them.
-    pub fn open_files(self) -> io::Result<Vec<PathBuf>> {
-        if !uses_linux() {
-            return Err(io::ErrorKind::Unsupported.into());
-        }
-        let links = fs::read_dir(format!("/proc/{}/fd", self.pid))?.flatten();
-        Ok(links.flat_map(|link| fs::read_link(link.path())).collect())
     }
 }
 
