@@ -176,16 +176,6 @@ impl From<Failure> for client::Error {
     }
 }
 
-impl client::ReadFailure for Failure {
-    fn code(&self) -> &str {
-        &self.code
-    }
-
-    fn details(&self) -> &Map<String, Value> {
-        &self.details
-    }
-}
-
 impl From<ledger::keys::DeviceError> for Failure {
     fn from(error: ledger::keys::DeviceError) -> Self {
         client::Error::from(error).into()

@@ -1,5 +1,6 @@
 //! Why a request failed: a kind, a stable code, what happened, and what to do about it.
 
+use ledger::units::Height;
 use serde::Serialize;
 use serde_json::{Map, Value};
 use std::{borrow::Cow, fmt};
@@ -14,6 +15,16 @@ pub enum ErrorKind {
     NotVerified,
     /// The node could not be reached, or is not ready.
     Unreachable,
+}
+
+/// Whether a request that has failed is worth another attempt, see [`Error::retry`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Retry {
+    /// The same node may succeed in a moment, and another one at once.
+    Later,
+    /// This node will probably fail again, but another one may succeed.
+    OtherNode,
+    Never,
 }
 
 /// Why a request failed.
@@ -63,6 +74,48 @@ impl Error {
             self.details = map;
         }
         self
+    }
+
+    /// Whether the request is worth another attempt. This is [`Retry::Never`] if a transaction may
+    /// have been committed: [`Sender::send`](crate::Sender::send) says how to repeat that safely.
+    pub fn retry(&self) -> Retry {
+        let status = self.details.get("status").and_then(Value::as_str);
+        let is_undecided = matches!(status, Some("pending" | "unknown"));
+        match (self.kind, &*self.code) {
+            // A second transaction could pay twice.
+            _ if is_undecided => Retry::Never,
+            // That the state has no such entry is an answer.
+            _ if self.is_absence() => Retry::Never,
+            // The nodes answer, so waiting for them does not help.
+            (_, "other_chain") => Retry::Never,
+            // Nodes keep different parts of the chain.
+            (_, "pruned" | "not_found" | "future_height" | "not_followed") => Retry::OtherNode,
+            // This node does not prove its answer, or who it is.
+            (_, "unverified" | "bad_certificate") => Retry::OtherNode,
+            // The node is overloaded, or its proxy shows a page of its own during a restart.
+            (_, "busy" | "not_ready" | "timeout" | "internal" | "bad_answer") => Retry::Later,
+            (ErrorKind::Unreachable, _) => Retry::Later,
+            // Every node applies the same rules, and the caller must learn of a false answer.
+            (ErrorKind::Refused | ErrorKind::NotVerified, _) => Retry::Never,
+            // The cause is on this machine, such as a file or a device.
+            (ErrorKind::Failed, _) => Retry::Never,
+        }
+    }
+
+    /// Whether a [`ProofChecker`](crate::ProofChecker) has found that the state has no such entry.
+    pub fn is_absence(&self) -> bool {
+        self.code == "not_found" && self.details.contains_key("verified")
+    }
+
+    /// The height of the state that has no such entry.
+    pub(crate) fn absent_at(&self) -> Option<Height> {
+        let height = self.details.get("height")?.as_u64()?;
+        self.is_absence().then_some(Height(height))
+    }
+
+    /// Whether this is `behind` for a verified state that is too old.
+    pub(crate) fn is_old_state(&self) -> bool {
+        self.details.contains_key("age_seconds") && self.details.contains_key("node_height")
     }
 
     /// Takes what else a node's error document says, such as `first_height_searched`, as details.

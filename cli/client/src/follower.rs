@@ -1,10 +1,7 @@
 //! Follows the events of a chain through restarts and changes of the node. It misses no block,
 //! repeats none, goes on after a restore, and notices when the chain goes back. It trusts the nodes.
 
-use crate::{
-    BAD_CERTIFICATE_CODE, Client, ErrorKind, PLAIN_HTTP_CODE, Result, SeenBlock, WENT_BACK_CODE,
-    lag_watch::LagWatch, paths,
-};
+use crate::{Client, ErrorKind, Result, Retry, SeenBlock, WENT_BACK_CODE, paths, pool::LagWatch};
 use api_types::{Alarm, Event, EventPosition, Status};
 use ledger::{
     hash::{Address, ChainId},
@@ -161,16 +158,11 @@ impl Follower {
                         refusals.clear();
                     }
                     Err(error) if error.code == WENT_BACK_CODE => return Err(error),
-                    Err(error) if error.kind == ErrorKind::Refused => refusals.push(error),
+                    Err(error) if error.retry() != Retry::Later => refusals.push(error),
                     // A proxy answers with a page of its own while its node restarts. Before the
                     // first contact, such a page means that the address is wrong.
                     Err(error) if error.kind == ErrorKind::Failed && !self.knows_chain() => {
                         refusals.push(error);
-                    }
-                    Err(error)
-                        if matches!(&*error.code, BAD_CERTIFICATE_CODE | PLAIN_HTTP_CODE) =>
-                    {
-                        refusals.push(error)
                     }
                     _ => {}
                 }

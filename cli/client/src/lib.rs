@@ -6,7 +6,6 @@
 //! With `default-features = false` it builds no WebAssembly engine, no thread pool and no OpenAPI.
 
 mod answer;
-mod any_node;
 #[doc(hidden)]
 pub mod bulk;
 mod clock;
@@ -18,13 +17,13 @@ mod http;
 mod inclusion;
 mod joined_history;
 mod key_range;
-mod lag_watch;
 mod node_address;
 mod not_connected;
 #[doc(hidden)]
 pub mod pace;
 pub mod paths;
 mod pictures;
+mod pool;
 mod prices;
 mod programs;
 mod proof_checker;
@@ -37,16 +36,15 @@ mod transaction;
 mod trust_path;
 
 pub use answer::{Answer, code_text, is_detail_of, matches_header, message_for};
-pub use any_node::{ReadFailure, from_any_node, from_nodes_in_order};
 pub use api_types as api;
 pub use clock::age_text;
 pub use entries::get_entries;
-pub use error::{Error, ErrorKind, Result};
+pub use error::{Error, ErrorKind, Result, Retry};
 pub use follower::Follower;
 pub use history::get_history;
 pub use http::{
     BAD_CERTIFICATE_CODE, CATCH_UP_TIMEOUT, CaFile, Client, Credentials, DEFAULT_MAX_AGE, Lookup,
-    PLAIN_HTTP_CODE, Readiness, SeenBlock, WENT_BACK_CODE, allow_http_in_process,
+    NodeHead, PLAIN_HTTP_CODE, Readiness, SeenBlock, WENT_BACK_CODE, allow_http_in_process,
 };
 pub use inclusion::proven_receipt;
 pub use joined_history::{JoinedHistory, MissingHeights, get_joined_history, get_program_history};
@@ -59,6 +57,10 @@ pub use pictures::{
     get_picture_reports, get_picture_transactions, get_pictures, open_until, pictures_with,
     waiting_by_prefix,
 };
+pub use pool::{
+    NodePool, ProbedNode, ask_all, first_valid_answer, from_any_node, from_nodes_in_order,
+    probe_all,
+};
 pub use prices::{Prices, get_prices};
 pub use programs::{
     PROGRAM_FAILED_CODE, get_program, get_program_at, get_programs, get_receipt, program_failure,
@@ -67,7 +69,7 @@ pub use programs::{
 pub use proof_checker::{ProofChecker, light_block, light_block_or_later};
 pub use records::{SpaceRecords, get_first_records, get_records};
 pub use references::{get_reference, get_unit};
-pub use sender::{NEW_ADDRESS_CODE, Options, Progress, Sender, forget_note};
+pub use sender::{NEW_ADDRESS_CODE, Options, SendProgress, Sender, forget_note};
 pub use statement::{ProvenParts, STATEMENT_LINES_MAX, Statement, StatementLine, get_statement};
 pub use transaction::{FoundTransaction, get_transaction};
 pub use trust_path::TrustPath;

@@ -13,14 +13,14 @@ pub const fn time_for(bytes: usize) -> Duration {
 /// A deadline that starts `patience` away, and that each byte moves back. It is never much further
 /// away than at the start, so a server that falls silent is noticed after a fast start, too.
 #[derive(Clone, Copy, Debug)]
-pub struct Pace {
+pub struct TransferDeadline {
     patience: Duration,
     /// What was left at `updated_at`.
     left: Duration,
     updated_at: Instant,
 }
 
-impl Pace {
+impl TransferDeadline {
     pub fn new(patience: Duration) -> Self {
         Self {
             patience,

@@ -18,7 +18,7 @@ pub fn get_reference(
 ) -> Result<(Reference, bool)> {
     let found = get_record(checker, &reference::record_key(account, text), height);
     let (record, verified) = found.map_err(|error| {
-        let Some(height) = error.details.get("height").filter(|_| is_absence(&error)) else {
+        let Some(height) = error.absent_at() else {
             return error;
         };
         let not = if error.details["verified"] == true {
@@ -43,14 +43,10 @@ pub fn get_reference(
 /// [`ErrorKind::NotVerified`](crate::ErrorKind::NotVerified) if it does not match its proof.
 pub fn get_unit(checker: &ProofChecker<'_>, height: Option<Height>) -> Result<Option<Unit>> {
     let json = match get_record(checker, reference::UNIT_KEY, height) {
-        Err(error) if is_absence(&error) => return Ok(None),
+        Err(error) if error.is_absence() => return Ok(None),
         found => found?.0.record.value.unwrap_or_default(),
     };
     serde_json::from_str(&json).map_err(|_| checker.invalid_answer("its unit cannot be decoded"))
-}
-
-pub(crate) fn is_absence(error: &Error) -> bool {
-    error.code == "not_found" && error.details.contains_key("verified")
 }
 
 fn get_record(

@@ -9,7 +9,7 @@ use crate::{
     output::interrupt::{self, UnfinishedWork},
     testnet::DEFAULT_DIR,
 };
-use client::{Client, from_nodes_in_order};
+use client::{Client, NodePool, from_nodes_in_order};
 use ledger::{light::HeaderPath, units::Height};
 use recovery::{
     archive::export::{Destination, Exporter},
@@ -29,11 +29,9 @@ pub fn open_on_any_node(
     trust: &Trust,
 ) -> Result<NodeSnapshot> {
     from_nodes_in_order(context.selection()?.readers()?, |client| {
-        let mut nodes = context.clients()?;
-        nodes.retain(|other| other.url() != client.url());
-        nodes.insert(0, client.clone());
+        let pool = NodePool::new(client.clone(), context.clients()?);
         Ok(NodeSnapshot::open(
-            nodes,
+            pool.in_order().cloned().collect(),
             choose(client)?,
             trust,
             &HeaderPath::new(),

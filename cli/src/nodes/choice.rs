@@ -1,214 +1,130 @@
 //! Picks the nodes to ask among those of a [`Selection`]: synced ones first, and none of another chain.
 
-use super::{KnownNode, LOCAL_TIMEOUT, Selection, chain_of, other_chain_text};
+use super::{
+    KnownNode, LOCAL_TIMEOUT, Selection, chain_of, other_chain_text,
+    probes::{Probes, was_silent},
+};
 use crate::{
     failure::{Exit, Failure, Result},
     testnet::{Testnet, separates},
 };
-use client::{Client, Readiness};
-use ledger::{hash::ChainId, units::Height};
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::{
-        Mutex, PoisonError,
-        mpsc::{self, Receiver, Sender},
-    },
-    time::{Duration, Instant},
-};
+use client::{Client, ProbedNode, Readiness};
+use ledger::hash::ChainId;
+use std::time::Duration;
 
 /// How long a remote may take before the next one is asked, too. A host that is down sends no
 /// refusal, and must not cost each command a whole timeout.
 pub(super) const HEAD_START: Duration = Duration::from_millis(300);
 
-/// The URLs that did not answer their last probe. A backup chooses its nodes every few seconds, and
-/// would fall behind if it waited for a dead host each time.
-static SILENT: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-
-/// What a node says of itself.
-#[derive(Clone, Debug)]
-pub(super) struct NodeProbe {
-    pub client: Client,
-    pub chain: ChainId,
-    pub readiness: Readiness,
-    pub height: Height,
-}
-
-impl NodeProbe {
-    fn of(node: &KnownNode) -> Result<Self> {
-        let client = node.client()?;
-        let status = node.status(&client, node.timeout())?;
-        Ok(Self {
-            client,
-            chain: status.chain_id,
-            readiness: Readiness::of(&status),
-            height: status.height,
-        })
-    }
-}
-
-/// Nobody waits for the thread once other nodes have been chosen.
-fn start_probe(index: usize, node: &KnownNode, answer: &Sender<(usize, Result<NodeProbe>)>) {
-    let (node, answer) = (node.clone(), answer.clone());
-    std::thread::spawn(move || {
-        let probe = NodeProbe::of(&node);
-        if let Some(url) = url_of(&node) {
-            let mut silent = SILENT.lock().unwrap_or_else(PoisonError::into_inner);
-            match probe {
-                Ok(_) => silent.remove(url),
-                Err(_) => silent.insert(url.to_owned()),
-            };
-        }
-        drop(answer.send((index, probe)));
-    });
-}
-
-fn url_of(node: &KnownNode) -> Option<&str> {
-    match node {
-        KnownNode::Remote(client) => Some(client.url()),
-        _ => None,
-    }
-}
-
 impl Selection {
-    /// The first node that is synced, or else the best of the others. A node that the user named
-    /// alone is not asked first.
+    /// The first node that is synced, or else the best of the others. The nodes are asked in turn,
+    /// so this usually takes one request.
     ///
     /// # Errors
     /// Exit code 5 if none answers, `other_chain` if it is not clear which chain is meant.
     pub fn best(&self) -> Result<Client> {
-        if let ([node], true) = (self.nodes.as_slice(), self.is_given) {
+        if let Some(node) = self.named_alone() {
             return node.client();
         }
-        if !self.has_remotes() {
-            return best_client(self.usable()?).ok_or_else(|| self.none_running());
+        let (own, mut probes) = (self.chain_to_check()?, Probes::of(&[]));
+        let is_found = |probes: &Probes| probes.answering().any(|one| self.is_ideal(one, own));
+        for (index, node) in self.by_preference().into_iter().enumerate() {
+            if is_found(&probes) {
+                break;
+            }
+            probes.ask(node);
+            probes.wait(|probes| match node.member() {
+                _ if is_found(probes) || probes.answers.contains_key(&index) => Duration::ZERO,
+                Some(_) => LOCAL_TIMEOUT,
+                None => HEAD_START,
+            });
         }
-        let own = chain_of(&self.dir)?;
-        let probes = match self.first_synced(own) {
-            Ok(client) => return Ok(client),
-            Err(probes) => probes,
-        };
-        let usable = self.of_one_chain(own, &probes)?.into_iter();
-        let best = usable.min_by_key(|probe| probe.readiness);
-        best.map(|probe| probe.client.clone())
-            .ok_or_else(|| self.none_running())
+        probes.wait(|probes| {
+            if is_found(probes) {
+                Duration::ZERO
+            } else {
+                Duration::MAX
+            }
+        });
+        Ok(self.ranked(&probes, own)?.swap_remove(0).client)
     }
 
-    /// The nodes that run. Of the remotes, those that answer and run the right chain.
+    /// The nodes that run. If there are remotes, only the nodes that answer and run the right chain,
+    /// the best one first.
     ///
     /// # Errors
     /// As [`Self::best`].
     pub fn usable(&self) -> Result<Vec<Client>> {
-        if let ([node], true) = (self.nodes.as_slice(), self.is_given) {
+        if let Some(node) = self.named_alone() {
             return Ok(vec![node.client()?]);
         }
+        let nodes = self.by_preference();
         if !self.has_remotes() {
-            let mut running: Vec<Client> = self.nodes.iter().flat_map(KnownNode::client).collect();
-            self.prefer_largest_group(&mut running, Client::name);
-            return Some(running)
-                .filter(|running| !running.is_empty())
-                .ok_or_else(|| self.none_running());
+            let running = Vec::from_iter(nodes.into_iter().flat_map(KnownNode::client));
+            if running.is_empty() {
+                return Err(self.none_running());
+            }
+            return Ok(running);
         }
-        let probes = self.probe_all();
-        let mut answering = self.of_one_chain(chain_of(&self.dir)?, &probes)?;
-        answering.sort_by_key(|probe| probe.readiness);
-        Ok(answering.iter().map(|probe| probe.client.clone()).collect())
-    }
-
-    /// A node that a partition has just cut off calls itself synced for a few more seconds.
-    pub(super) fn prefer_largest_group<T>(&self, nodes: &mut [T], name: fn(&T) -> &str) {
-        let partition = Testnet::at(&self.dir).partition();
-        if let Some(partition) = partition.filter(|_| !self.is_given) {
-            nodes.sort_by_key(|node| {
-                let is_cut = |other: &&KnownNode| separates(&partition, name(node), other.name());
-                self.nodes.iter().filter(is_cut).count()
-            });
-        }
-    }
-
-    pub(super) fn start_probes(&self) -> Receiver<(usize, Result<NodeProbe>)> {
-        let (answer, answers) = mpsc::channel();
-        for (index, node) in self.nodes.iter().enumerate() {
-            start_probe(index, node, &answer);
-        }
-        answers
-    }
-
-    /// Asks all at once. A node in [`SILENT`] gets only a short time, unless no other answers. So
-    /// does one that was found, whose API may be behind a firewall.
-    fn probe_all(&self) -> Vec<Result<NodeProbe>> {
-        let silent = SILENT
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .clone();
-        let answers = self.start_probes();
-        let (started, mut probes) = (Instant::now(), BTreeMap::new());
-        loop {
-            let is_done = |(index, node): (usize, &KnownNode)| {
-                probes.contains_key(&index)
-                    || node.found().is_some() && !self.is_given
-                    || url_of(node).is_some_and(|url| silent.contains(url))
-            };
-            let has_enough =
-                self.nodes.iter().enumerate().all(is_done) && probes.values().any(Result::is_ok);
-            let limit = if has_enough {
+        // The API of a node that was found may be behind a firewall.
+        let is_doubtful =
+            |node: &KnownNode| was_silent(node) || node.found().is_some() && !self.is_given;
+        let awaited = Vec::from_iter((0..nodes.len()).filter(|&at| !is_doubtful(nodes[at])));
+        let mut probes = Probes::of(&nodes);
+        probes.wait(|probes| {
+            let has_awaited = awaited.iter().all(|at| probes.answers.contains_key(at));
+            if has_awaited && probes.answering().next().is_some() {
                 HEAD_START
             } else {
                 Duration::MAX
-            };
-            match answers.recv_timeout(limit.saturating_sub(started.elapsed())) {
-                Ok((index, probe)) => drop(probes.insert(index, probe)),
-                Err(_) => return probes.into_values().collect(),
             }
+        });
+        let ranked = self.ranked(&probes, self.chain_to_check()?)?;
+        Ok(ranked.into_iter().map(|one| one.client).collect())
+    }
+
+    /// A node that the user has named alone is used without a probe.
+    pub(super) fn named_alone(&self) -> Option<&KnownNode> {
+        self.nodes
+            .first()
+            .filter(|_| self.is_given && self.nodes.len() == 1)
+    }
+
+    /// The largest group of a partition comes first, because a node that was just cut off calls
+    /// itself synced for a few more seconds.
+    pub(super) fn by_preference(&self) -> Vec<&KnownNode> {
+        let mut nodes = Vec::from_iter(&self.nodes);
+        let partition = Testnet::at(&self.dir).partition();
+        if let Some(partition) = partition.filter(|_| !self.is_given) {
+            nodes.sort_by_key(|node| {
+                let is_cut = |other: &&KnownNode| separates(&partition, node.name(), other.name());
+                self.nodes.iter().filter(is_cut).count()
+            });
+        }
+        nodes
+    }
+
+    /// The folder's chain. Only remotes have to be compared with it.
+    pub(super) fn chain_to_check(&self) -> Result<Option<ChainId>> {
+        if self.has_remotes() {
+            chain_of(&self.dir)
+        } else {
+            Ok(None)
         }
     }
 
-    /// Asks the nodes in turn until a synced one of chain `own` answers. Otherwise returns the
-    /// answers of all.
-    fn first_synced(
-        &self,
-        own: Option<ChainId>,
-    ) -> std::result::Result<Client, Vec<Result<NodeProbe>>> {
-        let (answer, answers) = mpsc::channel();
-        let mut probes = BTreeMap::new();
-        let mut receive = |answers: &Receiver<(usize, Result<NodeProbe>)>, last, limit| {
-            let started = Instant::now();
-            let left = || Duration::saturating_sub(limit, started.elapsed());
-            while let Ok((index, probe)) = answers.recv_timeout(left()) {
-                match probe {
-                    Ok(found)
-                        if Some(found.chain) == own && found.readiness == Readiness::Synced =>
-                    {
-                        return Some(found.client);
-                    }
-                    probe => probes.insert(index, probe),
-                };
-                if Some(index) == last {
-                    break;
-                }
-            }
-            None
-        };
-        for (index, node) in self.nodes.iter().enumerate() {
-            let head_start = node.member().map_or(HEAD_START, |_| LOCAL_TIMEOUT);
-            start_probe(index, node, &answer);
-            if let Some(client) = receive(&answers, Some(index), head_start) {
-                return Ok(client);
-            }
-        }
-        drop(answer);
-        receive(&answers, None, Duration::MAX).ok_or_else(|| probes.into_values().collect())
+    /// Whether the node is synced, and known to run the right chain.
+    pub(super) fn is_ideal(&self, node: &ProbedNode, own: Option<ChainId>) -> bool {
+        node.head.readiness == Readiness::Synced
+            && (own == Some(node.head.chain) || !self.has_remotes())
     }
 
-    /// The nodes that answer and run the right chain: at least one.
-    pub(super) fn of_one_chain<'a>(
-        &self,
-        own: Option<ChainId>,
-        probes: &'a [Result<NodeProbe>],
-    ) -> Result<Vec<&'a NodeProbe>> {
-        let found: Vec<ChainId> = probes.iter().flatten().map(|probe| probe.chain).collect();
+    /// The nodes that have answered and run the right chain: at least one, and synced ones first.
+    pub(super) fn ranked(&self, probes: &Probes, own: Option<ChainId>) -> Result<Vec<ProbedNode>> {
+        let found = Vec::from_iter(probes.answering().map(|one| one.head.chain));
         let expected = self.expected_chain(own, &found);
-        let (right, wrong): (Vec<&NodeProbe>, Vec<_>) =
-            (probes.iter().flatten()).partition(|probe| Some(probe.chain) == expected);
+        let is_right = |one: &ProbedNode| Some(one.head.chain) == expected || !self.has_remotes();
+        let (mut right, wrong): (Vec<_>, Vec<_>) = probes.answering().cloned().partition(is_right);
         if let (Some(first), Some(other), true) = (right.first(), wrong.first(), expected != own) {
             let (first, other) = (first.client.name(), other.client.name());
             let message = format!("{first} and {other} belong to different chains");
@@ -216,17 +132,23 @@ impl Selection {
                 .help("name only nodes of one chain; `tintype status` shows which is wrong"));
         }
         if !right.is_empty() {
+            right.sort_by_key(|one| one.head.readiness);
             return Ok(right);
         }
-        let why = |probe: &Result<NodeProbe>| match probe {
+        if !self.has_remotes() {
+            return Err(self.none_running());
+        }
+        let why = |answer: &Result<ProbedNode>| match answer {
             Err(failure) => failure.clone(),
-            Ok(probe) => {
-                let text = other_chain_text(probe.chain, expected.unwrap_or(probe.chain));
-                Failure::failed("other_chain", format!("{} {text}", probe.client.name()))
+            Ok(ProbedNode { client, head }) => {
+                let text = other_chain_text(head.chain, expected.unwrap_or(head.chain));
+                Failure::failed("other_chain", format!("{} {text}", client.name()))
                     .help("correct its URL with `tintype remote`, or choose another --dir; if its chain was restored or replaced, run `tintype remote add NAME URL --chain-id ID` with the new id from its operator")
             }
         };
-        Err(none_answers(&probes.iter().map(why).collect::<Vec<_>>()))
+        Err(none_answers(&Vec::from_iter(
+            probes.answers.values().map(why),
+        )))
     }
 
     /// The failure if all nodes have their folders here, or there are none.

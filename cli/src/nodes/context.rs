@@ -127,11 +127,15 @@ impl Context {
         self.selection()?.usable()
     }
 
-    /// [`Self::client`], and then the other running nodes.
+    /// Like [`Self::clients`], with the best node first.
     pub fn clients_best_first(&self) -> Result<Vec<Client>> {
-        let (best, mut all) = (self.client()?, self.clients()?);
-        all.retain(|other| other.url() != best.url());
-        all.insert(0, best);
+        let selection = self.selection()?;
+        let mut all = selection.usable()?;
+        // Only with remotes have they been probed and sorted.
+        if !selection.has_remotes() {
+            let best = selection.best()?;
+            all.sort_by_key(|node| node.url() != best.url());
+        }
         Ok(all)
     }
 
@@ -148,10 +152,10 @@ impl Context {
         show: &mut dyn FnMut(&Client) -> Result,
     ) -> Result {
         let selection = self.selection()?;
-        if let Some(height) = min_height {
-            selection.wait_for(height)?;
-        }
-        let nodes = selection.readers()?;
+        let nodes = match min_height {
+            Some(height) => selection.readers_at(height)?,
+            None => selection.readers()?,
+        };
         from_nodes_in_order(nodes.map(|node| node.with_min_height(min_height)), show)?;
         self.out.check_written()
     }

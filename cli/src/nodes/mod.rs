@@ -2,8 +2,9 @@
 //! A node's folder without remotes has the validators that it has [`found`] instead.
 //!
 //! `--dir` can be a testnet, the folder of one node, or a folder that has only `remotes.json`.
-//! [`Selection`] resolves names in it, `choice` picks among the nodes, `readers` orders them for a
-//! read, [`reading`] verifies it, and [`status`] and [`roots`] report their [`agreement`].
+//! [`Selection`] resolves names in it, `choice` picks among the nodes by their `probes`, `readers`
+//! orders them for a read, [`reading`] verifies it, and [`status`] and [`roots`] report their
+//! [`agreement`].
 //!
 //! # Trust
 //! Only the client of a node whose folder is here has that node's API token, and it sends to the
@@ -23,6 +24,7 @@ pub mod others;
 pub(crate) mod own_url;
 pub(crate) mod peers;
 pub mod pinning;
+mod probes;
 pub mod proofs;
 mod readers;
 pub mod reading;
@@ -39,6 +41,7 @@ pub(crate) mod token_advice;
 pub mod view;
 
 pub use choice::{best_client, none_answers};
+pub(crate) use client::ask_all;
 
 use crate::{
     failure::{Exit, Failure, Result},
@@ -375,19 +378,6 @@ fn is_same_url(a: &str, b: &str) -> bool {
             .replace("//0.0.0.0:", "//127.0.0.1:")
     };
     numeric(a) == numeric(b)
-}
-
-/// Asks all at once, so that nodes that do not answer take the time of one.
-pub(crate) fn ask_all<N: Sync, T: Send>(nodes: &[N], ask: impl Fn(&N) -> T + Sync) -> Vec<T> {
-    let (mut answers, ask): (Vec<Option<T>>, _) = (nodes.iter().map(|_| None).collect(), &ask);
-    std::thread::scope(|scope| {
-        for (node, answer) in nodes.iter().zip(&mut answers) {
-            // With a box, the code that starts a thread is compiled once for all callers.
-            let job: Box<dyn FnOnce() + Send> = Box::new(move || *answer = Some(ask(node)));
-            scope.spawn(job);
-        }
-    });
-    answers.into_iter().flatten().collect()
 }
 
 /// What to say of a node that runs `found`.

@@ -4,60 +4,76 @@
 //! of the others show that it is behind. Another node takes its place only with a certified block,
 //! or any remote could make itself the source of all answers.
 
-use super::{
-    LOCAL_TIMEOUT, Selection, chain_of,
-    choice::{HEAD_START, NodeProbe},
-};
+use super::{LOCAL_TIMEOUT, Selection, choice::HEAD_START, probes::Probes};
 use crate::{failure::Result, testnet::Testnet};
-use client::{CATCH_UP_TIMEOUT, Client, ProofChecker, Readiness};
-use ledger::{hash::ChainId, units::Height};
+use client::{CATCH_UP_TIMEOUT, Client, ProbedNode, ProofChecker};
+use ledger::units::Height;
 use std::{
     cmp::Reverse,
-    collections::BTreeMap,
-    sync::mpsc::Receiver,
+    iter::once,
     time::{Duration, Instant},
 };
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-type Probes = Receiver<(usize, Result<NodeProbe>)>;
+type Readers = Box<dyn Iterator<Item = Client>>;
 
 impl Selection {
     /// The nodes that answer, in the order in which a read asks them. Slow ones come last, and are
-    /// waited for only when their turn comes. A node that the user named alone is not probed.
+    /// waited for only when their turn comes.
     ///
     /// # Errors
     /// As [`Self::best`].
-    pub fn readers(&self) -> Result<Box<dyn Iterator<Item = Client>>> {
-        if let ([node], true) = (self.nodes.as_slice(), self.is_given) {
-            return Ok(Box::new(std::iter::once(node.client()?)));
+    pub fn readers(&self) -> Result<Readers> {
+        if let Some(node) = self.named_alone() {
+            return Ok(Box::new(once(node.client()?)));
         }
-        let (mut found, late) = self.probe()?;
-        self.prefer_largest_group(&mut found, |probe| probe.client.name());
-        found.sort_by_key(|probe| probe.readiness);
+        let (own, nodes) = (self.chain_to_check()?, self.by_preference());
+        // An ideal node counts once the nodes of this machine before it have answered.
+        let has_preferred = |probes: &Probes| {
+            for (index, node) in nodes.iter().enumerate() {
+                match probes.answers.get(&index) {
+                    Some(Ok(one)) if self.is_ideal(one, own) => return true,
+                    None if node.member().is_some() => return false,
+                    _ => {}
+                }
+            }
+            false
+        };
+        let mut probes = Probes::of(&nodes);
+        probes.wait(|probes| {
+            if has_preferred(probes) {
+                HEAD_START
+            } else {
+                Duration::MAX
+            }
+        });
+        let mut found = self.ranked(&probes, own)?;
         if let Some(newer) = self.newer_than_first(&found) {
             found[..=newer].rotate_right(1);
         }
-        let chain = found.first().map(|probe| probe.chain);
-        let late = late.into_iter().filter_map(|(_, probe)| probe.ok());
-        let late = late.filter(move |probe| Some(probe.chain) == chain);
-        Ok(Box::new(found.into_iter().chain(late).map(|p| p.client)))
+        let chain = found[0].head.chain;
+        let late = probes
+            .into_late()
+            .filter(move |one| one.head.chain == chain);
+        Ok(Box::new(
+            found.into_iter().chain(late).map(|one| one.client),
+        ))
     }
 
-    /// Waits until a node has this height.
+    /// Like [`Self::readers`], but waits until the first one has this height.
     ///
     /// # Errors
     /// `behind` if none gets there within [`CATCH_UP_TIMEOUT`]. Otherwise as [`Self::best`].
-    pub fn wait_for(&self, height: Height) -> Result {
+    pub fn readers_at(&self, height: Height) -> Result<Readers> {
         let deadline = Instant::now() + CATCH_UP_TIMEOUT;
         loop {
-            let Some(newest) = self.readers()?.next() else {
-                return Err(self.none_running());
-            };
+            let mut readers = self.readers()?;
+            let newest = readers.next().ok_or_else(|| self.none_running())?;
             // The read has the error for a node that does not answer.
             let found = newest.status(LOCAL_TIMEOUT).map_or(height, |s| s.height);
             if found >= height {
-                return Ok(());
+                return Ok(Box::new(once(newest).chain(readers)));
             }
             if Instant::now() >= deadline {
                 return Err(newest.behind(found, height).into());
@@ -66,69 +82,24 @@ impl Selection {
         }
     }
 
-    /// Asks all at once. Returns those that have answered in time, at least one, and the rest.
-    fn probe(&self) -> Result<(Vec<NodeProbe>, Probes)> {
-        let own = self.has_remotes().then(|| chain_of(&self.dir));
-        let own = own.transpose()?;
-        let answers = self.start_probes();
-        let (started, mut probes) = (Instant::now(), BTreeMap::new());
-        loop {
-            let limit = match self.has_preferred(&probes, own) {
-                true => HEAD_START.saturating_sub(started.elapsed()),
-                false => Duration::MAX,
-            };
-            let Ok((index, probe)) = answers.recv_timeout(limit) else {
-                break;
-            };
-            probes.insert(index, probe);
-        }
-        let probes: Vec<_> = probes.into_values().collect();
-        let found: Vec<NodeProbe> = match own {
-            Some(own) => (self.of_one_chain(own, &probes)?.into_iter().cloned()).collect(),
-            None => probes.into_iter().flatten().collect(),
-        };
-        match found.is_empty() {
-            true => Err(self.none_running()),
-            false => Ok((found, answers)),
-        }
-    }
-
-    /// Whether a synced node has answered, and so have the nodes of this machine before it. `own`
-    /// is `None` if there are no remotes, whose chain would have to be checked.
-    fn has_preferred(
-        &self,
-        probes: &BTreeMap<usize, Result<NodeProbe>>,
-        own: Option<Option<ChainId>>,
-    ) -> bool {
-        let is_good = |probe: &NodeProbe| {
-            probe.readiness == Readiness::Synced && own.is_none_or(|own| own == Some(probe.chain))
-        };
-        let mut nodes = self.nodes.iter().enumerate();
-        let verdict = nodes.find_map(|(index, node)| match probes.get(&index) {
-            Some(probe) => probe.as_ref().is_ok_and(is_good).then_some(true),
-            None => node.member().map(|_| false),
-        });
-        verdict.unwrap_or(false)
-    }
-
     /// The position of the newest node, if the first one does not reach its height in a moment.
-    fn newer_than_first(&self, found: &[NodeProbe]) -> Option<usize> {
+    fn newer_than_first(&self, found: &[ProbedNode]) -> Option<usize> {
         let first = found.first()?;
         let mut newer: Vec<_> = found.iter().enumerate().collect();
-        newer.retain(|(_, other)| other.height > first.height);
-        newer.sort_by_key(|(_, other)| Reverse(other.height));
-        let (deadline, mut height) = (Instant::now() + HEAD_START, first.height);
-        let highest = newer.first()?.1.height;
+        newer.retain(|(_, other)| other.head.height > first.head.height);
+        newer.sort_by_key(|(_, other)| Reverse(other.head.height));
+        let (deadline, mut height) = (Instant::now() + HEAD_START, first.head.height);
+        let highest = newer.first()?.1.head.height;
         while height < highest && Instant::now() < deadline {
             std::thread::sleep(POLL_INTERVAL);
             height = (first.client.status(LOCAL_TIMEOUT)).map_or(height, |status| status.height);
         }
-        let is_certified = |other: &NodeProbe| {
+        let is_certified = |other: &ProbedNode| {
             let checker = ProofChecker::new(Testnet::at(&self.dir).genesis().ok(), &other.client);
-            !checker.has_trust() || checker.certified_root(other.height).is_some()
+            !checker.has_trust() || checker.certified_root(other.head.height).is_some()
         };
         let mut newer = newer.into_iter();
-        let newest = newer.find(|(_, other)| other.height > height && is_certified(other));
+        let newest = newer.find(|(_, other)| other.head.height > height && is_certified(other));
         newest.map(|(position, _)| position)
     }
 }

@@ -8,7 +8,7 @@ use crate::{
     testnet::Testnet,
 };
 pub use client::Options;
-use client::{Client, ErrorKind, Progress, Sender};
+use client::{Client, Retry, SendProgress, Sender};
 use ledger::transaction::SignedTransaction;
 use serde_json::json;
 use std::{env, path::PathBuf};
@@ -36,7 +36,7 @@ pub fn sender(client: &Client, context: &Context) -> Result<Sender> {
     };
     let sender = match Sender::new(client) {
         // The node has died since it was chosen.
-        Err(error) if error.kind == ErrorKind::Unreachable && context.nodes.len() != 1 => {
+        Err(error) if error.retry() != Retry::Never && context.nodes.len() != 1 => {
             let mut connected = others.iter().flat_map(Sender::new);
             let found = connected.find(|other| expected.is_none_or(|chain| chain == other.chain()));
             found.ok_or(error)?
@@ -66,7 +66,7 @@ pub fn sender(client: &Client, context: &Context) -> Result<Sender> {
     }
     let sender = sender.on_signed(|signed| interrupt::set_unfinished(WORK, unfinished(signed)));
     Ok(sender.on_progress(|progress| {
-        if matches!(progress, Progress::Settled(_)) {
+        if matches!(progress, SendProgress::Settled(_)) {
             interrupt::clear_unfinished(WORK);
         }
     }))
@@ -84,7 +84,7 @@ pub fn notes_dir(context: &Context) -> Option<PathBuf> {
 }
 
 /// The nodes that a transaction may be sent through if that of `client` dies.
-pub fn other_nodes(client: &Client, context: &Context) -> Result<Vec<Client>> {
+fn other_nodes(client: &Client, context: &Context) -> Result<Vec<Client>> {
     let nodes = match context.nodes.len() {
         0 | 1 => stand_ins(client, known_nodes(&context.dir).unwrap_or_default()),
         _ => context.selection()?.nodes,

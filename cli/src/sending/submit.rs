@@ -28,9 +28,9 @@ use crate::{
     },
 };
 use client::{
-    Client, PROGRAM_FAILED_CODE,
+    Client, NodePool, PROGRAM_FAILED_CODE,
     api::{DryRun, EntryChange, Movement, TransactionAnswer, TransactionFacts},
-    get_receipt, paths,
+    first_valid_answer, get_receipt, paths,
 };
 use ledger::{keys::SecretKey, meaning::use_programs, transaction::Operation};
 use node::config::keys_in;
@@ -138,7 +138,7 @@ impl<'a> Submission<'a> {
         let options = args.options();
         if args.dry_run {
             if let Some(first) = sender.first_result(key.address(), &operations).transpose() {
-                return self.show(first, &operations, &findings);
+                return self.show(sender.pool(), first, &operations, &findings);
             }
             let answer = sender.dry_run(key, &operations, options)?;
             return self.show_dry_run(answer, &operations, &findings);
@@ -148,7 +148,7 @@ impl<'a> Submission<'a> {
             return Ok(());
         }
         let sent = sender.send(key, &operations, options);
-        let shown = self.show(sent, &operations, &findings);
+        let shown = self.show(sender.pool(), sent, &operations, &findings);
         if context.out.check_written().is_err() {
             sender.keep_last_note();
         }
@@ -191,6 +191,7 @@ impl<'a> Submission<'a> {
     /// Shows the outcome of a transaction that was sent, with its receipt if it has one.
     pub(crate) fn show(
         &self,
+        nodes: &NodePool,
         sent: client::Result<TransactionAnswer>,
         operations: &[Operation],
         findings: &Findings,
@@ -212,10 +213,10 @@ impl<'a> Submission<'a> {
                 "yes: this is the first result, and nothing was applied twice".into(),
             )
         }));
-        facts.set_movements(self.movements(&answer));
+        facts.set_movements(movements(nodes, &answer));
         lines.extend(movement_pairs(facts.movements.as_deref(), self.typed.names));
-        let receipt =
-            (use_programs(operations) && answer.height.is_some()).then(|| self.receipt(&answer));
+        let receipt = (use_programs(operations) && answer.height.is_some())
+            .then(|| self.receipt(nodes, &answer));
         if is_repeat
             && matches!(&receipt, Some(Err(why)) if ["not_found", "pruned"].contains(&&*why.code))
         {
@@ -245,40 +246,41 @@ impl<'a> Submission<'a> {
         Ok(())
     }
 
-    /// The transaction is committed, so the command does not fail or wait long for these.
-    fn movements(&self, answer: &TransactionAnswer) -> Option<Vec<Movement>> {
-        let (id, height) = answer.id.zip(answer.height)?;
-        let ask = |client: Result<Client>| {
-            let client = client
-                .ok()?
-                .with_min_height(Some(height))
-                .within(MOVEMENTS_TIMEOUT);
-            client
-                .get::<TransactionAnswer>(&paths::transaction(&id))
-                .ok()
-        };
-        ask(self.context.client())
-            .or_else(|| ask(self.context.current_client()))?
-            .facts
-            .movements
-    }
-
     /// Asks one node after the other, since the one that has committed the transaction may be gone.
-    fn receipt(&self, answer: &TransactionAnswer) -> Result<(client::api::Receipt, bool, String)> {
-        let mut found = Err(Failure::unreachable("no node answers"));
-        for client in self.context.clients_best_first()? {
-            let client = client.with_min_height(answer.height);
-            let checker = proof_checker(&self.context.dir, &client)?;
-            found = match get_receipt(&checker, &client, &answer.id.unwrap_or_default()) {
-                Ok(Some((receipt, verified))) => {
-                    return Ok((receipt, verified, verification_text(&checker, verified)));
-                }
-                Ok(None) => Err(checker.invalid_answer("it has no receipt").into()),
-                Err(error) => Err(error.into()),
-            };
-        }
-        found
+    fn receipt(
+        &self,
+        nodes: &NodePool,
+        answer: &TransactionAnswer,
+    ) -> Result<(client::api::Receipt, bool, String)> {
+        let ask = |node: &Client| {
+            let node = node
+                .clone()
+                .with_deadline(None)
+                .with_min_height(answer.height);
+            let checker = proof_checker(&self.context.dir, &node)?;
+            let found = get_receipt(&checker, &node, &answer.id.unwrap_or_default())?;
+            let (receipt, verified) =
+                found.ok_or_else(|| checker.invalid_answer("it has no receipt"))?;
+            Ok((receipt, verified, verification_text(&checker, verified)))
+        };
+        Ok(first_valid_answer(nodes.in_order(), ask)?)
     }
+}
+
+/// The transaction is committed, so the command does not fail or wait long for its movements.
+fn movements(nodes: &NodePool, answer: &TransactionAnswer) -> Option<Vec<Movement>> {
+    let (id, height) = answer.id.zip(answer.height)?;
+    let ask = |node: &Client| {
+        let node = node
+            .clone()
+            .with_deadline(None)
+            .with_min_height(Some(height));
+        node.get_within::<TransactionAnswer>(&paths::transaction(&id), MOVEMENTS_TIMEOUT)
+    };
+    first_valid_answer(nodes.in_order().take(2), ask)
+        .ok()?
+        .facts
+        .movements
 }
 
 pub(crate) fn dry_run_status(answer: &DryRun, names: &Names) -> String {

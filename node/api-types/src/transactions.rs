@@ -7,6 +7,8 @@ use ledger::{
 };
 use serde::{Deserialize, Serialize};
 
+const UNTIL: &str = "; it may still be committed until height";
+
 /// The status of a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
@@ -91,6 +93,20 @@ impl TransactionAnswer {
             repeated: None,
             verified: None,
         }
+    }
+
+    /// Adds to the answer about a pending or unknown transaction how long it can be committed.
+    #[must_use]
+    pub fn until(mut self, last_valid: Height) -> Self {
+        self.message += &format!("{UNTIL} {last_valid}");
+        self.facts.last_valid = Some(last_valid);
+        self
+    }
+
+    /// The message without what [`Self::until`] has added.
+    pub fn reason(&self) -> &str {
+        let split = self.message.split_once(UNTIL);
+        split.map_or(&self.message, |(reason, _)| reason)
     }
 
     /// The error code, if the transaction has failed.

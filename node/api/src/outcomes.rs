@@ -26,14 +26,6 @@ pub(super) fn pending(id: TxId) -> TransactionAnswer {
     TransactionAnswer::new(id, TransactionStatusKind::Pending, "waiting for a block")
 }
 
-/// Adds to the answer about a pending or unknown transaction how long it can be committed.
-pub(super) fn until(mut answer: TransactionAnswer, last_valid: Height) -> TransactionAnswer {
-    let message = &answer.message;
-    answer.message = format!("{message}; it may still be committed until height {last_valid}");
-    answer.facts.last_valid = Some(last_valid);
-    answer
-}
-
 /// The answer about a pending transaction, with what it does.
 pub(super) fn pending_with_content(id: TxId, signed: &SignedTransaction) -> TransactionAnswer {
     let answer = TransactionAnswer {
@@ -41,7 +33,7 @@ pub(super) fn pending_with_content(id: TxId, signed: &SignedTransaction) -> Tran
         facts: TransactionFacts::of(&signed.transaction, None, None),
         ..pending(id)
     };
-    until(answer, signed.transaction.last_valid)
+    answer.until(signed.transaction.last_valid)
 }
 
 /// The message about an outcome, and the position of the operation that failed. `operations` are
@@ -205,7 +197,7 @@ pub(super) fn refused(
     };
     answer.facts.failure = answer.failure_code();
     match open_until {
-        Some(last_valid) => until(answer, last_valid),
+        Some(last_valid) => answer.until(last_valid),
         None => answer,
     }
 }

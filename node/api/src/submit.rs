@@ -9,7 +9,7 @@ use super::{
     codes::{self, ErrorCode},
     error::{ApiError, Json},
     extract::{Query, SubmitQuery},
-    outcomes::{self, in_block, pending, refused, until},
+    outcomes::{self, in_block, pending, refused},
     programs,
     slots::Client,
     types::{self, DryRun, TransactionAnswer, TransactionFacts, TransactionStatusKind},
@@ -272,9 +272,7 @@ async fn submit_all(
             let SentTransaction { id, last_valid, .. } = sent;
             let undecided = |why| refuse(Some(id), why, Some(last_valid));
             match statuses.next() {
-                Some(TransactionStatus::Pending) => {
-                    (StatusCode::OK, until(pending(id), last_valid))
-                }
+                Some(TransactionStatus::Pending) => (StatusCode::OK, pending(id).until(last_valid)),
                 Some(TransactionStatus::Committed(committed)) => {
                     let mut found = sent_again(api, &sent, &committed);
                     found.word_as_past();

@@ -1,7 +1,7 @@
 //! Finds the transactions in which other runs have sent rows, in the histories of the markers.
 
 use super::{Bulk, Group, RowSet, markers::Markers};
-use client::{Client, Result, api::TransactionDetail, get_joined_history};
+use client::{Client, Result, api::TransactionDetail, first_valid_answer, get_joined_history};
 use ledger::{
     state::{Code, entries::Key},
     transaction::Operation,
@@ -63,19 +63,11 @@ impl Bulk<'_> {
     fn history(&self, subject: &Key, before: Option<&str>) -> Result<Vec<TransactionDetail>> {
         let ask = |node: &Client| {
             let checker = self.payer.checker.asking(node).allow_incomplete(true);
-            let others = self.payer.nodes.clone();
+            let others = self.payer.nodes.all().to_vec();
             get_joined_history((&checker, node), others, subject, before, PAGE_TRANSACTIONS)
         };
         // The rows are done, so a node without proofs for histories is not worth a wait.
-        let node = self.payer.node();
-        let found = ask(&node).or_else(|error| {
-            let mut others = self
-                .payer
-                .nodes
-                .iter()
-                .filter(|other| other.url() != node.url());
-            others.find_map(|other| ask(other).ok()).ok_or(error)
-        });
+        let found = first_valid_answer(self.payer.nodes.in_order(), ask);
         Ok(found?.page.transactions)
     }
 }

@@ -200,9 +200,7 @@ impl Markers {
 
 pub(super) fn if_exists<T>(found: Result<(T, bool)>) -> Result<Option<T>> {
     match found {
-        Err(error) if error.code == "not_found" && error.details.contains_key("verified") => {
-            Ok(None)
-        }
+        Err(error) if error.is_absence() => Ok(None),
         found => found.map(|(answer, _)| Some(answer)),
     }
 }
@@ -291,20 +289,20 @@ impl Bulk<'_> {
                 ..Options::waiting(Some(self.payer.patience))
             };
             let operations = Vec::from_iter(self.prefix().chain([next.clone()]));
-            let sender = Sender::new(&node)?.or_through(self.payer.nodes.clone());
+            let sender = Sender::new(&node)?.or_through(self.payer.nodes.all().to_vec());
             let sent = sender.send(self.payer.key, &operations, options);
             // The sender may have left a node that is cut off.
-            let is_in_use = |other: &Client| other.url() == sender.node().url();
-            if let Some(index) = self.payer.nodes.iter().position(is_in_use) {
-                self.payer.current.set(index);
-            }
-            sent.map_err(|error| match &*error.code {
-                // Another run was faster, so the next attempt looks again.
-                "stale_nonce" | "nonce_taken" | "space_exists" | "version_mismatch" => Error {
-                    kind: ErrorKind::Unreachable,
-                    ..error
-                },
-                _ => error,
+            self.payer.nodes.switch_to(sender.node());
+            sent.map_err(|error| {
+                let has_lost_race = matches!(
+                    &*error.code,
+                    "stale_nonce" | "nonce_taken" | "space_exists" | "version_mismatch"
+                );
+                if !has_lost_race && error.kind != ErrorKind::Unreachable {
+                    return error;
+                }
+                // A claim applies at most once, so even an undecided one is safe to repeat.
+                Error::new(ErrorKind::Unreachable, error.code, error.message).help(error.help)
             })?;
             self.own_nonce = self.own_nonce.map(|nonce| Nonce(nonce.0 + 1));
         }

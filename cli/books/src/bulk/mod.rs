@@ -38,7 +38,7 @@ pub use payments::PaymentRules;
 pub use plan::Summary;
 pub use same_rows::SAME_ROWS_CODE;
 
-use client::{Client, Error, ErrorKind, ProofChecker, Result};
+use client::{Client, NodePool, ProofChecker, Result};
 use ledger::{
     hash::{Address, ChainId, TxId},
     keys::SecretKey,
@@ -47,7 +47,6 @@ use ledger::{
 };
 use serde::Serialize;
 use std::{
-    cell::Cell,
     collections::BTreeMap,
     io,
     time::{Duration, Instant},
@@ -68,10 +67,7 @@ pub struct Payer<'a> {
     /// On a fork that allows it: the account whose rows the key sends.
     pub acts_as: Option<Address>,
     pub chain: ChainId,
-    /// At least one. The next is used when one fails.
-    pub nodes: Vec<Client>,
-    /// The index of the node in use, modulo the number of nodes.
-    pub current: Cell<usize>,
+    pub nodes: NodePool,
     /// It must have a root of trust.
     pub checker: &'a ProofChecker<'a>,
     /// How long to go on without progress.
@@ -88,32 +84,14 @@ impl Payer<'_> {
         let deadline = Instant::now() + self.patience;
         loop {
             match request(&self.node()) {
-                Err(error) => self.recover_from(error, deadline)?,
+                Err(error) => self.nodes.recover_from(error, deadline)?,
                 done => return done,
             }
         }
     }
 
     fn node(&self) -> Client {
-        self.nodes[self.current.get() % self.nodes.len()].clone()
-    }
-
-    /// Changes the node after an error that another node, or a later attempt, may not have.
-    ///
-    /// # Errors
-    /// Any other error, and each one after the deadline.
-    fn recover_from(&self, error: Error, deadline: Instant) -> Result {
-        let passes = matches!(error.kind, ErrorKind::Unreachable | ErrorKind::Failed)
-            || matches!(
-                &*error.code,
-                "pruned" | "future_height" | "not_followed" | "busy" | "behind" | "unverified"
-            );
-        if !passes || error.code == crate::rows::INVALID_FILE_CODE || Instant::now() >= deadline {
-            return Err(error);
-        }
-        self.current.set(self.current.get() + 1);
-        std::thread::sleep(RETRY_PAUSE);
-        Ok(())
+        self.nodes.node().clone()
     }
 }
 
@@ -362,7 +340,7 @@ impl<'a> Bulk<'a> {
         let deadline = Instant::now() + self.payer.patience;
         loop {
             match attempt(self) {
-                Err(error) => self.payer.recover_from(error, deadline)?,
+                Err(error) => self.payer.nodes.recover_from(error, deadline)?,
                 done => return done,
             }
         }

@@ -167,7 +167,7 @@ impl Bulk<'_> {
             let kind = match self.list.references {
                 ReferenceUse::Reported => CollisionKind::BegunByOldRelease,
                 ReferenceUse::CheckedByRecipient => {
-                    self.compare_recipients(node, row, &applied, &mut collisions.silent)
+                    self.compare_recipients(row, &applied, &mut collisions.silent)
                 }
                 _ => CollisionKind::Refused,
             };
@@ -195,7 +195,6 @@ impl Bulk<'_> {
     /// The id of the applied transaction is proven, so no node can lie about its recipients.
     fn compare_recipients(
         &self,
-        node: &Client,
         row: &ListRow,
         applied: &AppliedReference,
         silent: &mut BTreeSet<String>,
@@ -203,12 +202,7 @@ impl Bulk<'_> {
         if applied.operations_hash == reference::operations_hash(&self.with_reference(row)) {
             return CollisionKind::Refused;
         }
-        let others = self
-            .payer
-            .nodes
-            .iter()
-            .filter(|other| other.url() != node.url());
-        let found = std::iter::once(node).chain(others).find_map(|node| {
+        let found = self.payer.nodes.in_order().find_map(|node| {
             if silent.contains(node.url()) {
                 return None;
             }

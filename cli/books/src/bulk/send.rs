@@ -112,7 +112,7 @@ impl Bulk<'_> {
             if let Err(error) = self.round(&markers, open, &mut flight, is_careful) {
                 flight.is_draining = true;
                 let deadline = flight.advanced_at + self.payer.patience;
-                self.payer.recover_from(error, deadline)?;
+                self.payer.nodes.recover_from(error, deadline)?;
             }
         }
     }

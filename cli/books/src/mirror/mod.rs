@@ -21,7 +21,7 @@ mod verify;
 pub use cursor::{HistoryGap, Lacking, UnlinkedRows};
 pub use verify::{RowDifference, Verdict, verify};
 
-use client::{Error, ErrorKind, Result};
+use client::{Error, ErrorKind, Result, Retry};
 use database::{ALL, Database};
 use filling::GapFiller;
 use history_rows::HistoryRows;
@@ -201,7 +201,7 @@ impl Mirror {
                 let (hash, height) = (Field::hex(last.hash()), last.height);
                 cursor::mark_undone(&mut *self.database, hash, height)?;
             }
-            if !may_pass(&error)
+            if error.retry() == Retry::Never
                 || !source.is_of_nodes()
                 || once
                     && failing_since.is_some_and(|since: Instant| since.elapsed() > ONCE_PATIENCE)
@@ -240,14 +240,6 @@ impl Mirror {
             report(MirrorProgress::Committed(last));
         }
         Ok(has_advanced)
-    }
-}
-
-fn may_pass(error: &Error) -> bool {
-    match &*error.code {
-        "pruned" | "busy" | "bad_answer" | "internal" | "not_found" => true,
-        "other_chain" => false,
-        _ => error.kind == ErrorKind::Unreachable,
     }
 }
 

@@ -1,10 +1,13 @@
-//! Asks nodes how far their chains are. The answers are not verified, and only choose a node.
+//! Asks a node how far its chain is. The answer is not verified, and only serves to choose a node.
 
 use super::Client;
-use crate::clock::now;
-use ledger::{hash::ChainId, units::Height};
+use crate::clock::age_of;
+use api_types::Status;
+use ledger::{
+    hash::ChainId,
+    units::{Height, TimestampMs},
+};
 use std::{
-    cmp::Reverse,
     sync::PoisonError,
     time::{Duration, Instant},
 };
@@ -17,14 +20,54 @@ const SILENT_PAUSE: Duration = Duration::from_secs(5);
 /// this may be behind.
 pub(crate) const CURRENT_AGE_MAX: Duration = Duration::from_secs(5);
 
+/// How well a node can answer questions about the chain, best first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Readiness {
+    /// It follows the whole chain and is synced.
+    Synced,
+    /// It follows the whole chain, but is still catching up.
+    CatchingUp,
+    /// It follows only some spaces, updated at each snapshot.
+    SpacesOnly,
+}
+
+impl Readiness {
+    pub fn of(status: &Status) -> Self {
+        match (status.spaces.is_empty(), status.ready) {
+            (true, true) => Self::Synced,
+            (true, false) => Self::CatchingUp,
+            (false, _) => Self::SpacesOnly,
+        }
+    }
+}
+
+/// What a node says of its newest block.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct NodeHead {
+pub struct NodeHead {
     pub chain: ChainId,
     pub height: Height,
-    /// False for a node that follows only some spaces.
-    pub has_whole_chain: bool,
-    /// Whether the node is synced, and has a recent block.
-    pub is_current: bool,
+    pub time: TimestampMs,
+    pub readiness: Readiness,
+    /// Whether the node was ready, and had a recent block.
+    pub(crate) is_current: bool,
+}
+
+impl NodeHead {
+    pub fn of(status: &Status) -> Self {
+        let time = status.block_time.unwrap_or_default();
+        Self {
+            chain: status.chain_id,
+            height: status.height,
+            time,
+            readiness: Readiness::of(status),
+            is_current: status.ready && age_of(time) < CURRENT_AGE_MAX,
+        }
+    }
+
+    /// Whether the node follows all of this chain, and not only some spaces.
+    pub fn has_blocks_of(&self, chain: ChainId) -> bool {
+        self.chain == chain && self.readiness != Readiness::SpacesOnly
+    }
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -49,48 +92,12 @@ impl Client {
             return last.head;
         }
         let begun = Instant::now();
-        let head = self.status(PROBE_TIMEOUT).ok().map(|status| {
-            let age_ms = now()
-                .0
-                .saturating_sub(status.block_time.unwrap_or_default().0);
-            NodeHead {
-                chain: status.chain_id,
-                height: status.height,
-                has_whole_chain: status.spaces.is_empty(),
-                is_current: status.ready && Duration::from_millis(age_ms) < CURRENT_AGE_MAX,
-            }
-        });
+        let head = self.status(PROBE_TIMEOUT).ok().as_ref().map(NodeHead::of);
         *last_probe() = Some(LastProbe {
             at: Instant::now(),
             head,
             has_timed_out: head.is_none() && begun.elapsed() > PROBE_TIMEOUT / 2,
         });
         head
-    }
-
-    /// The other `nodes` that have the whole `chain` up to at least `height`, as indexes. The node
-    /// with the newest block comes first. All are asked at once.
-    pub(crate) fn others_at(
-        &self,
-        nodes: &[Self],
-        (chain, height): (ChainId, Height),
-        age_max: Duration,
-    ) -> Vec<usize> {
-        let others = nodes.iter().enumerate();
-        let others = others.filter(|(_, node)| node.url() != self.url());
-        let mut heads: Vec<(usize, NodeHead)> = std::thread::scope(|scope| {
-            let probes: Vec<_> = others
-                .map(|(index, node)| scope.spawn(move || Some((index, node.head(age_max)?))))
-                .collect();
-            probes
-                .into_iter()
-                .filter_map(|probe| probe.join().ok()?)
-                .collect()
-        });
-        heads.retain(|(_, head)| {
-            head.chain == chain && head.has_whole_chain && head.height >= height
-        });
-        heads.sort_by_key(|(_, head)| Reverse(head.height));
-        heads.into_iter().map(|(index, _)| index).collect()
     }
 }

@@ -18,6 +18,7 @@ mod watched_stream;
 pub use ca_file::{BAD_CERTIFICATE_CODE, CaFile};
 pub use credentials::Credentials;
 pub(crate) use head::CURRENT_AGE_MAX;
+pub use head::{NodeHead, Readiness};
 pub use newest_block::DEFAULT_MAX_AGE;
 pub use own_writes::CATCH_UP_TIMEOUT;
 pub use plain_http::{PLAIN_HTTP_CODE, allow_http_in_process};
@@ -43,27 +44,6 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 const REQUEST_TIMEOUT_MIN: Duration = Duration::from_millis(500);
 /// The largest response is a block with many transactions.
 const RESPONSE_BYTES_MAX: u64 = 64 << 20;
-
-/// How well a node can answer questions about the chain, best first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Readiness {
-    /// It follows the whole chain and is synced.
-    Synced,
-    /// It follows the whole chain, but is still catching up.
-    CatchingUp,
-    /// It follows only some spaces, updated at each snapshot.
-    SpacesOnly,
-}
-
-impl Readiness {
-    pub fn of(status: &api_types::Status) -> Self {
-        match (status.spaces.is_empty(), status.ready) {
-            (true, true) => Self::Synced,
-            (true, false) => Self::CatchingUp,
-            (false, _) => Self::SpacesOnly,
-        }
-    }
-}
 
 /// The result of a lookup.
 #[derive(Debug)]

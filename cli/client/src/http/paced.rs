@@ -1,10 +1,10 @@
-//! Ends a request and its answer when they fall below a minimum rate, see [`Pace`].
+//! Ends a request and its answer when they fall below a minimum rate, see [`TransferDeadline`].
 //!
 //! ureq has no such timeout, and passes only its own timeouts to a connection. So a request gives
 //! its patience as `timeout_per_write`. A request without one, such as an event stream, has no pace.
 
 use super::watched_stream::QUIET_INTERVAL;
-use crate::pace::Pace;
+use crate::pace::TransferDeadline;
 use ureq::{
     Timeout,
     unversioned::transport::{Buffers, NextTimeout, Transport},
@@ -13,7 +13,7 @@ use ureq::{
 #[derive(Debug)]
 pub(super) struct PacedTransport {
     inner: Box<dyn Transport>,
-    pace: Option<Pace>,
+    pace: Option<TransferDeadline>,
     /// Whether the next output begins a request. Requests and answers take turns.
     is_between_requests: bool,
 }
@@ -45,7 +45,9 @@ impl Transport for PacedTransport {
 
     fn transmit_output(&mut self, amount: usize, timeout: NextTimeout) -> Result<(), ureq::Error> {
         if std::mem::take(&mut self.is_between_requests) {
-            self.pace = timeout.per_write.map(|patience| Pace::new(*patience));
+            self.pace = timeout
+                .per_write
+                .map(|patience| TransferDeadline::new(*patience));
         }
         if let Some(pace) = &mut self.pace {
             pace.sent(amount);

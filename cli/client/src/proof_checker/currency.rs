@@ -7,8 +7,7 @@
 
 use super::ProofChecker;
 use crate::{
-    CATCH_UP_TIMEOUT, Client, DEFAULT_MAX_AGE, Error, ErrorKind, ReadFailure, Result, SeenBlock,
-    any_node::is_old_state,
+    CATCH_UP_TIMEOUT, Client, DEFAULT_MAX_AGE, Error, ErrorKind, Result, SeenBlock,
     clock::{age_of, age_text},
     paths,
 };
@@ -62,12 +61,15 @@ impl ProofChecker<'_> {
     ///
     /// # Errors
     /// Those of `lookup`, and of [`Self::current_height`] if it finds nothing.
-    pub fn find<T, E: ReadFailure>(
+    pub fn find<T, E: Clone + From<Error> + Into<Error>>(
         &self,
         lookup: impl Fn() -> std::result::Result<T, E>,
     ) -> std::result::Result<T, E> {
         let found = lookup();
-        let is_missing = |error: &E| matches!(error.code(), "not_found" | "future_height");
+        let is_missing = |failure: &E| {
+            let error: Error = failure.clone().into();
+            matches!(&*error.code, "not_found" | "future_height")
+        };
         if found.as_ref().is_err_and(is_missing) && self.current_height()?.is_some() {
             // The node may have caught up meanwhile.
             return lookup();
@@ -112,7 +114,7 @@ impl ProofChecker<'_> {
         loop {
             let result = read(WantedState::Present { seen });
             let may_wait = client.currency.waits && Instant::now() + CATCH_UP_POLL < deadline;
-            if !may_wait || !result.as_ref().is_err_and(|e| is_old_state(&e.details)) {
+            if !may_wait || !result.as_ref().is_err_and(Error::is_old_state) {
                 return result;
             }
             std::thread::sleep(CATCH_UP_POLL);

@@ -10,8 +10,8 @@ use super::{
     evidence::{Evidence, Fate, WAIT_SLACK},
     nodes::SenderNodes,
     outcome::{
-        claims_death, code_of, is_about_nonce, is_verdict_on, may_be_outdated, may_pass,
-        possibly_committed, reason_of,
+        claims_death, code_of, is_about_nonce, is_temporary_refusal, is_verdict_on,
+        may_be_outdated, possibly_committed,
     },
     signing::{account, sign_with_nonce},
     spread::Spread,
@@ -177,19 +177,19 @@ impl<'a> Delivery<'a> {
             *gap = self.fill_gap(key, *gap);
         }
         let is_lasting_drop =
-            verdict.status == TransactionStatusKind::Unknown && !may_pass(&verdict);
-        if is_lasting_drop && attempt as usize >= self.nodes.all.len().min(DROPS_MAX) {
+            verdict.status == TransactionStatusKind::Unknown && !is_temporary_refusal(&verdict);
+        if is_lasting_drop && attempt as usize >= self.nodes.pool.all().len().min(DROPS_MAX) {
             return Ok(Delivered::Claimed(verdict));
         }
         if claims_death(&code) {
             let why = format!(
                 "no node proves what {} says: {}",
                 node.name(),
-                reason_of(&verdict)
+                verdict.reason()
             );
             return Err(Error::new(ErrorKind::Unreachable, "unproven", why));
         }
-        Err(doubt_of(&code, reason_of(&verdict)))
+        Err(doubt_of(&code, verdict.reason()))
     }
 
     /// Whether a refusal with this code would make somebody sign with another nonce. A caller that
@@ -199,17 +199,9 @@ impl<'a> Delivery<'a> {
     }
 
     fn attempt(&mut self) -> std::result::Result<Claim, PostFailure> {
-        let mut verdict = self.post()?;
         // A node that starts, stops or is overloaded has not taken it, but another one may.
-        for _ in 1..self.nodes.all.len() {
-            if verdict.code.as_deref() != Some("not_ready")
-                || !verdict.is_rejected()
-                || !self.nodes.replace()
-            {
-                break;
-            }
-            verdict = self.post()?;
-        }
+        let is_not_ready = |posted: &std::result::Result<TransactionAnswer, PostFailure>| matches!(posted, Ok(one) if one.is_rejected() && code_of(one) == "not_ready");
+        let mut verdict = self.nodes.repeat_while(is_not_ready, || self.post())?;
         if self.nodes.has_others() && may_be_outdated(&verdict) {
             self.nodes.move_to_newest();
             verdict = self.post()?;
@@ -234,15 +226,11 @@ impl<'a> Delivery<'a> {
 
     /// A node refuses bytes at first sight although an earlier call has given them to another one.
     fn unless_known_elsewhere(&self, verdict: TransactionAnswer) -> TransactionAnswer {
-        if self.key.is_some() || !holds_only_here(&verdict) {
+        if self.key.is_some() || !is_local_rejection(&verdict) {
             return verdict;
         }
-        let (path, asked) = (paths::transaction(&self.id), self.nodes.node());
-        let others = self
-            .nodes
-            .all
-            .iter()
-            .filter(|other| other.url() != asked.url());
+        let path = paths::transaction(&self.id);
+        let others = self.nodes.pool.in_order().skip(1);
         let known = others.filter_map(|other| {
             let other = other.clone().with_deadline(self.nodes.deadline);
             self.checked(other.within(LOOKUP_TIMEOUT).get(&path).ok())
@@ -327,7 +315,7 @@ impl<'a> Delivery<'a> {
                 found => found?,
             };
             // Other nodes have the transaction by now.
-            if holds_only_here(&claim) {
+            if is_local_rejection(&claim) {
                 claim = undecided(claim);
             }
             if claim.status != TransactionStatusKind::Pending {
@@ -340,9 +328,9 @@ impl<'a> Delivery<'a> {
                 continue;
             }
             if self.nodes.spreads_pending
-                && let Some((index, answer)) = spread.better_node(self.nodes)
+                && let Some((node, answer)) = spread.better_node(self.nodes)
             {
-                self.nodes.current.set(index);
+                self.nodes.pool.switch_to(&node);
                 if answer.status != TransactionStatusKind::Pending {
                     return Ok(Claim::AtOnce(answer.into()));
                 }
@@ -382,7 +370,7 @@ impl<'a> Delivery<'a> {
 }
 
 /// Whether a node has rejected a transaction that another node could still get into a block.
-fn holds_only_here(verdict: &TransactionAnswer) -> bool {
+fn is_local_rejection(verdict: &TransactionAnswer) -> bool {
     verdict.is_rejected() && !claims_death(code_of(verdict))
 }
 

@@ -9,10 +9,7 @@
 //! Headers are verified from the genesis of the chain that the transaction is signed for.
 
 use super::nodes::SenderNodes;
-use crate::{
-    Client, Error, ProofChecker, Result, inclusion::is_at, paths, proven_receipt,
-    references::is_absence,
-};
+use crate::{Client, ProofChecker, Result, inclusion::is_at, paths, proven_receipt};
 use api_types::{Account, Block, TransactionAnswer, TransactionStatusKind};
 use ledger::{
     block::Header,
@@ -165,8 +162,7 @@ impl<'a> Evidence<'a> {
         let checker = self.nodes.checker(node).ok()?;
         let (next, height) = match checker.get_verified::<Account>(&path, &own.account()) {
             Ok((found, _)) => (found.account.nonce, found.state_proof.height),
-            Err(error) if is_absence(&error) => (Nonce(0), height_of(&error)?),
-            Err(_) => return None,
+            Err(error) => (Nonce(0), error.absent_at()?),
         };
         (next <= own.nonce).then_some(height)
     }
@@ -179,8 +175,4 @@ impl<'a> Evidence<'a> {
             ..TransactionAnswer::new(self.id, TransactionStatusKind::Failed, message)
         }
     }
-}
-
-fn height_of(absence: &Error) -> Option<Height> {
-    absence.details.get("height")?.as_u64().map(Height)
 }

@@ -25,7 +25,7 @@ mod turn;
 pub use notes::forget_note;
 pub use recipients::NEW_ADDRESS_CODE;
 
-use crate::{Client, Error, ErrorKind, Result, paths};
+use crate::{Client, Error, ErrorKind, NodePool, Result, paths};
 use api_types::{DryRun, TransactionAnswer};
 use delivery::{Delivered, Delivery, SUBMIT_TIMEOUT};
 use ledger::{
@@ -78,12 +78,9 @@ impl Options {
 /// Keep one sender for many calls: if a call ends undecided, an identical call through the same
 /// sender waits for that transaction instead of paying twice.
 pub struct Sender {
-    /// The node to send through, and those that can replace it.
-    nodes: Vec<Client>,
-    /// The index of the node in use.
-    current: Cell<usize>,
+    pool: NodePool,
     chain: ChainId,
-    on_progress: Option<fn(Progress)>,
+    on_progress: Option<fn(SendProgress)>,
     on_signed: Option<fn(&SignedTransaction)>,
     /// Where the processes of this user take turns, see [`turn`].
     turns: Option<PathBuf>,
@@ -108,7 +105,7 @@ impl Drop for Sender {
 
 /// How far a transaction is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Progress {
+pub enum SendProgress {
     /// It is signed and will be sent now. From here on it may be committed, whatever happens to the client.
     Signed(TxId),
     /// Its call has a result.
@@ -123,8 +120,7 @@ impl Sender {
     pub fn new(client: &Client) -> Result<Self> {
         let status: api_types::Status = client.get(paths::STATUS)?;
         Ok(Self {
-            nodes: vec![client.clone()],
-            current: Cell::new(0),
+            pool: NodePool::new(client.clone(), []),
             chain: status.chain_id,
             on_progress: None,
             on_signed: None,
@@ -169,8 +165,7 @@ impl Sender {
     /// A sender with the same settings, which shares what this one has learned and noted.
     fn sharing(&self) -> Self {
         Self {
-            nodes: self.nodes.clone(),
-            current: self.current.clone(),
+            pool: self.pool.clone(),
             turns: self.turns.clone(),
             trust: self.trust.clone(),
             notes: self.notes.clone(),
@@ -213,9 +208,7 @@ impl Sender {
     /// does not pass a transaction on.
     #[must_use]
     pub fn or_through(mut self, others: Vec<Client>) -> Self {
-        self.nodes.truncate(1);
-        self.nodes.extend(others);
-        self.current.set(0);
+        self.pool = NodePool::new(self.pool.all()[0].clone(), others);
         self
     }
 
@@ -229,15 +222,19 @@ impl Sender {
 
     /// The node that the next call begins with.
     pub fn node(&self) -> &Client {
-        &self.nodes[self.current.get()]
+        self.pool.node()
+    }
+
+    /// The nodes that this sender uses. They all read what it has written.
+    pub const fn pool(&self) -> &NodePool {
+        &self.pool
     }
 
     /// The nodes for a call that begins now and may take as long as `wait`.
     fn nodes(&self, wait: Option<Duration>) -> SenderNodes<'_> {
-        let first = self.nodes[0].within(wait.unwrap_or(Duration::MAX));
+        let first = self.pool.all()[0].within(wait.unwrap_or(Duration::MAX));
         SenderNodes {
-            all: &self.nodes,
-            current: &self.current,
+            pool: &self.pool,
             chain: self.chain,
             trust: &self.trust,
             deadline: first.deadline(),
@@ -247,7 +244,7 @@ impl Sender {
 
     /// Calls `on_progress` before a transaction is sent, and when its outcome is known.
     #[must_use]
-    pub fn on_progress(mut self, on_progress: fn(Progress)) -> Self {
+    pub fn on_progress(mut self, on_progress: fn(SendProgress)) -> Self {
         self.on_progress = Some(on_progress);
         self
     }
@@ -264,7 +261,7 @@ impl Sender {
         self.chain
     }
 
-    fn report(&self, progress: Progress) {
+    fn report(&self, progress: SendProgress) {
         if let Some(on_progress) = self.on_progress {
             on_progress(progress);
         }
@@ -405,13 +402,13 @@ impl Sender {
         if let Some(on_signed) = self.on_signed {
             on_signed(signed);
         }
-        self.report(Progress::Signed(signed.id()));
+        self.report(SendProgress::Signed(signed.id()));
         Ok(())
     }
 
     /// Ends a transaction whose result needs no repeat.
     fn settle(&self, signed: &SignedTransaction, note: Option<HeldNote>) {
-        self.report(Progress::Settled(signed.id()));
+        self.report(SendProgress::Settled(signed.id()));
         let before = self.settled.replace(note);
         before.into_iter().for_each(HeldNote::forget);
     }

@@ -1,13 +1,13 @@
 //! The nodes that one call of a sender can use, and the time that it has.
 
 use super::trust::SenderTrust;
-use crate::{Client, Error, ErrorKind, ProofChecker, Result, SeenBlock, paths};
+use crate::{
+    Client, Error, ErrorKind, NodeHead, NodePool, ProofChecker, Result, Retry, SeenBlock, paths,
+    pool::others_at,
+};
 use api_types::Status;
 use ledger::{block::Header, hash::ChainId, units::Height};
-use std::{
-    cell::Cell,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 /// A socket's timeout can end this much before the deadline that it was set for.
 const TIMER_TICK: Duration = Duration::from_millis(20);
@@ -15,10 +15,7 @@ const TIMER_TICK: Duration = Duration::from_millis(20);
 const SHARE_MIN: Duration = Duration::from_secs(1);
 
 pub(super) struct SenderNodes<'a> {
-    /// Never empty.
-    pub all: &'a [Client],
-    /// The index of the node in use. It outlasts the call.
-    pub current: &'a Cell<usize>,
+    pub pool: &'a NodePool,
     pub chain: ChainId,
     pub trust: &'a SenderTrust,
     pub deadline: Option<Instant>,
@@ -41,17 +38,13 @@ impl SenderNodes<'_> {
         std::thread::sleep(delay.min(self.time_left().unwrap_or(delay)));
     }
 
-    pub const fn has_others(&self) -> bool {
-        self.all.len() > 1
+    pub fn has_others(&self) -> bool {
+        self.pool.all().len() > 1
     }
 
     /// The node in use, for the next few requests.
     pub fn node(&self) -> Client {
-        self.at(self.current.get())
-    }
-
-    pub fn at(&self, index: usize) -> Client {
-        self.limited(&self.all[index])
+        self.limited(self.pool.node())
     }
 
     /// Verifies a node's answers, however old its state is: a payment is also sent on a stalled chain.
@@ -60,20 +53,26 @@ impl SenderNodes<'_> {
         Ok(ProofChecker::new(Some(genesis), node).any_age())
     }
 
-    /// Repeats a read of the node in use with the other nodes, as long as it finds none reachable.
+    /// Repeats a read of the node in use with other nodes, while its error is worth a retry.
     pub fn ask<T>(&self, read: impl Fn() -> Result<T>) -> Result<T> {
-        let mut result = read();
-        for _ in 1..self.all.len() {
-            match &result {
-                Err(e) if e.kind == ErrorKind::Unreachable && self.replace() => result = read(),
-                _ => break,
+        let has_failed = |read: &Result<T>| matches!(read, Err(e) if e.retry() != Retry::Never);
+        self.repeat_while(has_failed, read)
+    }
+
+    /// Runs `attempt`, and again with another node while it `has_failed`, at most once for each node.
+    pub fn repeat_while<T>(&self, has_failed: impl Fn(&T) -> bool, attempt: impl Fn() -> T) -> T {
+        let mut result = attempt();
+        for _ in 1..self.pool.all().len() {
+            if !has_failed(&result) || !self.replace() {
+                break;
             }
+            result = attempt();
         }
         result
     }
 
     /// A node that hangs must leave time for the others, so it gets a third of what is left.
-    fn limited(&self, node: &Client) -> Client {
+    pub fn limited(&self, node: &Client) -> Client {
         let node = node.clone().with_deadline(self.deadline);
         match self.time_left() {
             Some(left) if self.has_others() => node.within((left / 3).max(SHARE_MIN)),
@@ -84,37 +83,33 @@ impl SenderNodes<'_> {
     /// Chooses a node that answers and follows the chain, another one if possible. Returns false if
     /// there is none, or no choice.
     pub fn replace(&self) -> bool {
-        let (current, count) = (self.current.get(), self.all.len());
-        let mut order: Vec<usize> = (1..=count).map(|step| (current + step) % count).collect();
-        order.sort_by_key(|&index| self.all[index].url() == self.all[current].url());
-        let is_usable = |index: &usize| {
-            let status = self.limited(&self.all[*index]).get::<Status>(paths::STATUS);
-            status.is_ok_and(|status| status.chain_id == self.chain && status.spaces.is_empty())
+        let is_usable = |node: &Client| {
+            let status = self.limited(node).get::<Status>(paths::STATUS);
+            status.is_ok_and(|status| NodeHead::of(&status).has_blocks_of(self.chain))
         };
-        let in_time = |_: &usize| self.has_others() && self.has_time();
-        let found = order.into_iter().take_while(in_time).find(is_usable);
-        found.inspect(|index| self.current.set(*index)).is_some()
+        self.has_others()
+            && self
+                .pool
+                .switch_to_next(|node| self.has_time() && is_usable(node))
     }
 
-    /// The indexes of the other nodes that answer and follow the chain, the newest first.
-    pub fn others(&self) -> Vec<usize> {
-        let all = self
-            .all
-            .iter()
-            .map(|node| node.clone().with_deadline(self.deadline));
+    /// The other nodes that answer and follow the chain, the newest first.
+    pub fn others(&self) -> Vec<Client> {
+        let all = self.pool.all().iter().cloned();
+        let all = Vec::from_iter(all.map(|node| node.with_deadline(self.deadline)));
         let wanted = (self.chain, Height::GENESIS);
-        self.node()
-            .others_at(&Vec::from_iter(all), wanted, Duration::ZERO)
+        let others = others_at(self.pool.node(), &all, wanted, Duration::ZERO);
+        others.into_iter().cloned().collect()
     }
 
     /// Moves to the newest node, if that is ahead of the node in use. The node in use may
     /// have caught up since its last answer, so the caller asks again in either case.
     pub fn move_to_newest(&self) {
         let height = |node: Client| node.head(Duration::ZERO).map(|head| head.height);
-        if let Some(&newest) = self.others().first()
-            && height(self.limited(&self.all[newest])) > height(self.node())
+        if let Some(newest) = self.others().first()
+            && height(self.limited(newest)) > height(self.node())
         {
-            self.current.set(newest);
+            self.pool.switch_to(newest);
         }
     }
 
@@ -143,6 +138,6 @@ impl SenderNodes<'_> {
     /// Lets every client read what a transaction in this verified block wrote.
     pub fn remember(&self, header: &Header) {
         let block = SeenBlock::from(header);
-        self.all.iter().for_each(|node| node.remember(block));
+        self.pool.all().iter().for_each(|node| node.remember(block));
     }
 }

@@ -4,7 +4,7 @@
 //! The lookup after a failure finds the transaction that has won a race. Both are verified.
 
 use super::nodes::SenderNodes;
-use crate::{Error, ErrorKind, Result, get_reference, light_block, references::is_absence};
+use crate::{Error, ErrorKind, Result, get_reference, light_block};
 use api_types::{Reference, TransactionAnswer, TransactionStatusKind};
 use ledger::{
     block::{CertifiedHeader, Header},
@@ -135,16 +135,10 @@ fn look_up(nodes: &SenderNodes<'_>, account: &Address, text: &str) -> Result<Opt
         let checker = nodes.checker(&node);
         match checker.and_then(|checker| get_reference(&checker, account, text, None)) {
             Ok((found, _)) => Ok(Some(found)),
-            Err(error) if is_absence(&error) => Ok(None),
+            Err(error) if error.is_absence() => Ok(None),
             Err(error) => Err(nodes.unless_replaced(error)),
         }
     };
-    let mut found = ask();
-    for _ in 1..nodes.all.len() {
-        if found.is_ok() || !nodes.replace() {
-            break;
-        }
-        found = ask();
-    }
-    found
+    // The answer decides whether to pay, so even a false one is worth asking another node.
+    nodes.repeat_while(Result::is_err, ask)
 }

@@ -31,7 +31,7 @@ pub(super) fn code_of(answer: &TransactionAnswer) -> &str {
 }
 
 /// Whether the same bytes may be accepted in a moment, or by another node.
-pub(super) fn may_pass(answer: &TransactionAnswer) -> bool {
+pub(super) fn is_temporary_refusal(answer: &TransactionAnswer) -> bool {
     matches!(
         code_of(answer),
         "evicted" | "nonce_taken" | "future_nonce" | "pool_full" | "sender_full" | "not_ready"
@@ -45,14 +45,6 @@ pub(super) fn may_be_outdated(answer: &TransactionAnswer) -> bool {
             code_of(answer),
             "unknown_account" | "insufficient_for_fee" | "wrong_key" | "future_nonce"
         )
-}
-
-/// What a node says about a transaction, without the end that every message about it gets.
-pub(super) fn reason_of(answer: &TransactionAnswer) -> &str {
-    let split = answer
-        .message
-        .split_once("; it may still be committed until");
-    split.map_or(&answer.message, |(reason, _)| reason)
 }
 
 /// The error for a transaction whose fate stays unknown because of `cause`.
@@ -100,7 +92,7 @@ pub(super) fn check_outcome(
                 .with_details(&answer))
         }
         TransactionStatusKind::Unknown => {
-            let message = format!("transaction {id} {fate}: {}", reason_of(&answer));
+            let message = format!("transaction {id} {fate}: {}", answer.reason());
             let code = answer.code.clone().unwrap_or_else(|| "unreachable".into());
             let help = answer.help.take();
             Err(Error::new(ErrorKind::Unreachable, code, message)

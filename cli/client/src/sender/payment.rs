@@ -107,7 +107,7 @@ impl Payment<'_> {
         let mut fate = evidence.fate(&self.nodes.node());
         if is_late && fate.is_none() {
             let mut others = self.nodes.others().into_iter().take(ASKED_NODES_MAX);
-            fate = others.find_map(|index| evidence.fate(&self.nodes.at(index)));
+            fate = others.find_map(|other| evidence.fate(&self.nodes.limited(&other)));
         }
         let is_unused = || evidence.nonce_unused_at(&self.nodes.node()).is_some();
         let is_repeat = fate.is_some() || !was_refused;

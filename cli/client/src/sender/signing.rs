@@ -35,7 +35,7 @@ pub(super) fn nonce_after(
     };
     let on_its_way = || {
         // A known node has its token.
-        let known = nodes.all.iter().find(|node| node.url() == last.node);
+        let known = nodes.pool.all().iter().find(|node| node.url() == last.node);
         let node = known.map_or_else(|| nodes.node().for_url(&last.node), Clone::clone);
         let node = node.with_deadline(nodes.deadline);
         let path = paths::transaction(&last.id);

@@ -39,13 +39,11 @@ impl<'a> Spread<'a> {
         }
     }
 
-    /// Returns the index and the answer of a node that has decided the transaction, or has just
-    /// accepted it.
-    pub fn better_node(&mut self, nodes: &SenderNodes<'_>) -> Option<(usize, TransactionAnswer)> {
+    /// Returns a node that has decided the transaction or has just accepted it, and its answer.
+    pub fn better_node(&mut self, nodes: &SenderNodes<'_>) -> Option<(Client, TransactionAnswer)> {
         let others = nodes.others().into_iter().take(ASKED_NODES_MAX);
         let id = self.signed.id();
-        others.take_while(|_| nodes.has_time()).find_map(|index| {
-            let node = nodes.all[index].clone().with_deadline(nodes.deadline);
+        others.take_while(|_| nodes.has_time()).find_map(|node| {
             let path = paths::transaction(&id) + "?wait=0";
             let answer = match node.get_within::<TransactionAnswer>(&path, ANSWER_TIMEOUT) {
                 Ok(known) if is_decided(&known) => known,
@@ -54,7 +52,7 @@ impl<'a> Spread<'a> {
                 })?,
                 _ => return None,
             };
-            is_verdict_on(&answer, &id).then_some((index, answer))
+            is_verdict_on(&answer, &id).then_some((node, answer))
         })
     }
 

@@ -6,7 +6,7 @@
 use crate::{
     error::not_found,
     fetch::{
-        blocks::{fetch_after, fetch_header, fetch_page, from_any, is_first_restored},
+        blocks::{fetch_after, fetch_header, fetch_page, is_first_restored},
         node_snapshot::NodeSnapshot,
     },
     layout::supplement::Supplement,
@@ -14,7 +14,8 @@ use crate::{
     trust::Trust,
 };
 use client::{
-    Client, Error, ErrorKind, Result, api, get_picture_reports, get_picture_transactions, paths,
+    Client, Error, ErrorKind, Result, api, first_valid_answer, get_picture_reports,
+    get_picture_transactions, paths,
 };
 use ledger::{
     block::{CommittedBlock, Header},
@@ -37,7 +38,7 @@ pub fn collect(source: &mut NodeSnapshot, observer: &dyn Observer) -> Result<Opt
         return Ok(None);
     }
     let height = source.manifest.height();
-    let record = from_any(&source.nodes, |node| {
+    let record = first_valid_answer(&source.nodes, |node| {
         let none = || {
             not_found(format!(
                 "there is no picture of height {height}, because not all nodes took this snapshot, or it is too old"
@@ -80,7 +81,7 @@ pub fn collect(source: &mut NodeSnapshot, observer: &dyn Observer) -> Result<Opt
 
 fn add_transactions(source: &NodeSnapshot, supplement: &mut Supplement) -> Result {
     let (nodes, snapshot) = (&source.nodes, source.manifest.header());
-    let mut head = from_any(nodes, |node| add_kept(node, snapshot.height, supplement))?;
+    let mut head = first_valid_answer(nodes, |node| add_kept(node, snapshot.height, supplement))?;
     let mut last = last_deciding_block(nodes, snapshot, head, supplement)?;
     let (mut answering, mut attempts) = (nodes.clone(), 0);
     while !supplement.has_all_transactions() && attempts < ATTEMPTS_MAX {
@@ -137,7 +138,7 @@ fn last_deciding_block(
     while parent.height < head && !(undecided.is_empty() && supplement.has_all_transactions()) {
         let height = parent.height.next();
         let Some(committed) = supplement.blocks.get(height)? else {
-            let page = from_any(nodes, |node| {
+            let page = first_valid_answer(nodes, |node| {
                 next_blocks(node, &parent, &mut supplement.validators)
             })?;
             page.iter()

@@ -1,7 +1,9 @@
 //! Fetches blocks from nodes, checks that they continue a verified header, and holds them on disk.
 
 use crate::{error::io_error, trust::invalid_snapshot};
-use client::{Client, Error, ErrorKind, Result, light_block, light_block_or_later, paths};
+use client::{
+    Client, Error, ErrorKind, Result, first_valid_answer, light_block, light_block_or_later, paths,
+};
 use ledger::{
     block::{CommittedBlock, Header},
     codec,
@@ -23,50 +25,19 @@ use std::{
 /// How long a node may be silent.
 const PAGE_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The first node's answer. If all fail, the first failure.
-pub fn from_any<T>(nodes: &[Client], mut ask: impl FnMut(&Client) -> Result<T>) -> Result<T> {
-    let mut first = None;
-    for node in nodes {
-        match ask(node) {
-            Ok(answer) => return Ok(answer),
-            Err(failure) => first = first.or(Some(failure)),
-        }
-    }
-    Err(first.unwrap_or_else(|| {
-        Error::new(
-            ErrorKind::Unreachable,
-            "unreachable",
-            "no node is responding",
-        )
-    }))
-}
-
-/// Like [`from_any`], but `None` if every node has pruned what is asked for.
+/// Like [`first_valid_answer`], but `None` if every node has pruned what is asked for.
 pub fn from_any_unless_pruned<T>(
     nodes: &[Client],
-    mut ask: impl FnMut(&Client) -> Result<T>,
+    ask: impl FnMut(&Client) -> Result<T>,
 ) -> Result<Option<T>> {
-    let mut failures = Vec::new();
-    let found = from_any(nodes, |node| {
-        ask(node).inspect_err(|failure| failures.push(failure.clone()))
-    });
-    let Err(first) = found else {
-        return found.map(Some);
-    };
-    // A node that follows only some spaces never has blocks.
-    failures.retain(|failure| failure.code != "not_followed");
-    if failures.is_empty() {
-        return Err(first);
+    match first_valid_answer(nodes, ask) {
+        Err(error) if error.code == "pruned" => Ok(None),
+        found => found.map(Some),
     }
-    // A node that has pruned must not hide what the blocks of another one show.
-    let other = failures
-        .into_iter()
-        .find(|failure| failure.code != "pruned");
-    other.map_or(Ok(None), Err)
 }
 
 pub fn fetch_header(nodes: &[Client], height: Height) -> Result<LightBlock> {
-    from_any(nodes, |node| light_block(node, &height.to_string()))
+    first_valid_answer(nodes, |node| light_block(node, &height.to_string()))
 }
 
 /// Like [`fetch_header`]. If all nodes have pruned it, returns the next header that one has.
@@ -188,23 +159,4 @@ impl BlockSpool {
 fn spool_failure(error: &io::Error) -> Error {
     io_error("cannot hold blocks in", &std::env::temp_dir(), error)
         .help("set TMPDIR to a folder with more room")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_node_that_has_pruned_hides_no_other_failure() {
-        let ask = |codes: [&str; 2]| {
-            let nodes = codes.map(|code| Client::new(code, "127.0.0.1:1"));
-            let fail = |node: &Client| Error::new(ErrorKind::Failed, node.name().to_owned(), "");
-            from_any_unless_pruned::<()>(&nodes, |node| Err(fail(node))).map_err(|why| why.code)
-        };
-        assert_eq!(
-            ask(["pruned", "chain_went_back"]),
-            Err("chain_went_back".into())
-        );
-        assert_eq!(ask(["not_followed", "pruned"]), Ok(None));
-    }
 }

@@ -12,7 +12,7 @@ use crate::{
 };
 use client::{
     BAD_CERTIFICATE_CODE, CaFile, Error, ErrorKind, Result,
-    pace::{self, Pace},
+    pace::{self, TransferDeadline},
 };
 use futures_util::{StreamExt, TryStreamExt, stream};
 use object_store::{
@@ -121,7 +121,7 @@ impl Bucket {
                     return Err(not_verified(message));
                 }
                 let mut parts = found.into_stream();
-                let mut pace = Pace::new(REQUEST_TIMEOUT);
+                let mut pace = TransferDeadline::new(REQUEST_TIMEOUT);
                 let mut bytes = Vec::new();
                 loop {
                     let part = self.within(pace.time_left(), parts.try_next()).await;

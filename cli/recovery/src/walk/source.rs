@@ -3,16 +3,16 @@
 use super::{Tip, Walk, went_back};
 use crate::{
     fetch::{
-        blocks::{
-            fetch_header, fetch_header_or_later, fetch_page, from_any, from_any_unless_pruned,
-        },
+        blocks::{fetch_header, fetch_header_or_later, fetch_page, from_any_unless_pruned},
         node_snapshot::NodeSnapshot,
         parallel_requests::with_parallel_requests,
     },
     sources::Sources,
     trust::{Trust, invalid_snapshot},
 };
-use client::{Client, Error, ErrorKind, Result, SeenBlock, api, paths};
+use client::{
+    Client, Error, ErrorKind, ProbedNode, Readiness, Result, api, ask_all, paths, probe_all,
+};
 use ledger::{
     block::{CommittedBlock, Header},
     heights::{Heights, merged},
@@ -39,14 +39,14 @@ const PAGE_TRANSACTIONS_MAX: usize = 10_000;
 pub struct ChainSource<'a>(Kind<'a>);
 
 enum Kind<'a> {
-    Nodes(Nodes<'a>),
+    Nodes(SourceNodes<'a>),
     Files(Vec<String>, Box<Sources>),
 }
 
-struct Nodes<'a> {
+struct SourceNodes<'a> {
     running: &'a dyn Fn() -> Result<Vec<Client>>,
-    /// Those of the walk's chain with their heights, highest first.
-    known: Vec<(Client, Height)>,
+    /// The nodes of the walk's chain, highest first.
+    known: Vec<ProbedNode>,
     probed_at: Option<Instant>,
     /// How many nodes there are, and how long a jump waits for those that do not answer.
     patience: (usize, Duration),
@@ -57,7 +57,7 @@ struct Nodes<'a> {
 impl<'a> ChainSource<'a> {
     /// `running` is asked again each second, and after a failure.
     pub fn nodes(running: &'a dyn Fn() -> Result<Vec<Client>>) -> Self {
-        Self(Kind::Nodes(Nodes {
+        Self(Kind::Nodes(SourceNodes {
             running,
             known: Vec::new(),
             probed_at: None,
@@ -83,7 +83,7 @@ impl<'a> ChainSource<'a> {
         Ok(Self(Kind::Files(names.to_vec(), Box::new(sources))))
     }
 
-    /// Files do not change, so a failure to read them does not pass.
+    /// Files do not change, so a failure to read them is permanent.
     pub const fn is_of_nodes(&self) -> bool {
         matches!(self.0, Kind::Nodes(_))
     }
@@ -96,8 +96,7 @@ impl<'a> ChainSource<'a> {
                 nodes
                     .known
                     .first()
-                    .map(|(_, height)| *height)
-                    .unwrap_or_default()
+                    .map_or(Height::GENESIS, |one| one.head.height)
             }
             Kind::Files(_, sources) => sources
                 .reached
@@ -111,18 +110,14 @@ impl<'a> ChainSource<'a> {
             Kind::Nodes(nodes) => nodes.clients(walk)?,
             Kind::Files(_, sources) => return Ok(sources.blocks.intact_heights()),
         };
-        let (mut all, mut ask) = (Vec::new(), |node: &Client| {
-            node.get::<api::PastHeights>(paths::PAST)
-        });
-        // Fails if none answers.
-        all.extend(from_any(&nodes, &mut ask)?.blocks);
-        all.extend(
-            nodes
-                .iter()
-                .flat_map(ask)
-                .flat_map(|heights| heights.blocks),
-        );
-        Ok(merged(all.iter().map(|range| range.from..=range.to)))
+        let answers = ask_all(&nodes, |node| node.get::<api::PastHeights>(paths::PAST));
+        if let Some(Err(error)) = answers.first()
+            && answers.iter().all(Result::is_err)
+        {
+            return Err(error.clone());
+        }
+        let all = answers.iter().flatten().flat_map(|heights| &heights.blocks);
+        Ok(merged(all.map(|range| range.from..=range.to)))
     }
 
     /// Passes some blocks from a height on to `check`. If that fails, another node is asked. There
@@ -141,8 +136,8 @@ impl<'a> ChainSource<'a> {
             }
         };
         nodes.clients(walk)?;
-        let ahead = nodes.known.iter().filter(|(_, height)| *height >= from);
-        let mut asked: Vec<Client> = ahead.map(|(node, _)| node.clone()).collect();
+        let ahead = nodes.known.iter().filter(|one| one.head.height >= from);
+        let mut asked: Vec<Client> = ahead.map(|one| one.client.clone()).collect();
         let may_be_empty = asked.is_empty();
         if may_be_empty {
             asked = nodes.clients(walk)?;
@@ -260,7 +255,7 @@ impl<'a> ChainSource<'a> {
     }
 }
 
-impl Nodes<'_> {
+impl SourceNodes<'_> {
     /// # Errors
     /// If no node of the trusted chain answers, or if that chain has gone back.
     fn clients(&mut self, walk: &Walk) -> Result<Vec<Client>> {
@@ -272,7 +267,7 @@ impl Nodes<'_> {
             self.probe(walk)?;
             self.probed_at = Some(Instant::now());
         }
-        Ok(self.known.iter().map(|(node, _)| node.clone()).collect())
+        Ok(self.known.iter().map(|one| one.client.clone()).collect())
     }
 
     fn wait_for_others(&mut self, fault: &str) -> Result {
@@ -294,16 +289,15 @@ impl Nodes<'_> {
     }
 
     fn probe(&mut self, walk: &Walk) -> Result {
-        let running = (self.running)()?;
-        let ask = |node: &Client| Some((node.clone(), node.status(PROBE_TIMEOUT).ok()?));
-        let mut found: Vec<_> = running.iter().filter_map(ask).collect();
+        let answers = probe_all(&(self.running)()?, PROBE_TIMEOUT);
+        let mut found = Vec::from_iter(answers.into_iter().flatten());
         // A validator that was found does not end the wait for a configured node.
-        self.answering = found.iter().filter(|(node, _)| !node.is_learned()).count();
+        self.answering = found.iter().filter(|one| !one.client.is_learned()).count();
         if self.answering >= self.patience.0 {
             self.waiting_since = None;
         }
-        found.retain(|(_, status)| status.spaces.is_empty());
-        let Some((node, status)) = found.first().cloned() else {
+        found.retain(|one| one.head.readiness != Readiness::SpacesOnly);
+        let Some(first) = found.first().cloned() else {
             return Err(Error::new(
                 ErrorKind::Unreachable,
                 "unreachable",
@@ -311,10 +305,10 @@ impl Nodes<'_> {
             ));
         };
         if let Trust::Genesis(genesis) = &walk.trust {
-            found.retain(|(_, status)| status.chain_id == genesis.chain);
+            found.retain(|one| one.head.chain == genesis.chain);
             if found.is_empty() {
                 self.wait_for_others("run another chain")?;
-                let (name, theirs) = (node.name(), status.chain_id);
+                let (name, theirs) = (first.client.name(), first.head.chain);
                 let message = format!(
                     "{name} runs chain {theirs:.12}, and the trusted genesis is of chain {:.12}",
                     genesis.chain
@@ -323,10 +317,9 @@ impl Nodes<'_> {
                     .help("after a restore, start again with the --dir or the --genesis of the new chain"));
             }
         }
-        found.sort_by_key(|(_, status)| Reverse(status.height));
+        found.sort_by_key(|one| Reverse(one.head.height));
         // A node that is only behind has an older block.
-        if let Some((last, (_, status))) = walk.last().zip(found.first())
-            && let head = SeenBlock::from(status)
+        if let Some((last, ProbedNode { head, .. })) = walk.last().zip(found.first())
             && head.height <= last.height
             && head.height > Height::GENESIS
             && head.time > last.time
@@ -336,10 +329,7 @@ impl Nodes<'_> {
                 &format!("it is back at height {}", head.height),
             ));
         }
-        self.known = found
-            .into_iter()
-            .map(|(node, status)| (node, status.height))
-            .collect();
+        self.known = found;
         Ok(())
     }
 }

@@ -25,9 +25,8 @@ pub fn show_upgrade(context: &Context, args: &QueryArgs) -> Result {
     }
     let (mut client, mut upgrade) = best_informed(context)?;
     if let Some(height) = args.min_height.filter(|height| upgrade.height.0 < *height) {
-        let selection = context.selection()?;
-        selection.wait_for(Height(height))?;
-        client = selection.readers()?.next().unwrap_or(client);
+        let mut readers = context.selection()?.readers_at(Height(height))?;
+        client = readers.next().unwrap_or(client);
         let nodes = vec![client.url().to_owned()];
         let (_, mut later) = best_informed(&Context {
             nodes,

@@ -4,11 +4,7 @@ use super::args::{ImportArgs, PayArgs, TxArgs};
 use crate::{
     failure::{Exit, Failure, Result},
     names::{Names, Signer},
-    nodes::{
-        context::Context,
-        proofs::proof_checker,
-        sender::{other_nodes, sender},
-    },
+    nodes::{context::Context, proofs::proof_checker, sender::sender},
     output::{
         Output,
         interrupt::{self, UnfinishedWork},
@@ -163,15 +159,11 @@ fn send(
     let (client, out) = (context.current_client()?, context.out);
     let sender = sender(&client, context)?;
     let checker = trusted_checker(context, &client, &sender)?;
-    let mut nodes = other_nodes(&client, context)?;
-    nodes.retain(|other| other.url() != client.url());
-    nodes.insert(0, client.clone());
     let payer = Payer {
         key: &signer.key,
         acts_as: signer.acts_as,
         chain: sender.chain(),
-        nodes,
-        current: 0.into(),
+        nodes: sender.pool().clone(),
         checker: &checker,
         patience: Duration::from_secs(args.timeout),
     };

@@ -116,8 +116,9 @@ fn send_signed(context: &Context, args: &TxArgs, names: &Names, file: &Path) -> 
     {
         return approve::send_signed(context, args, (&client, &findings), &change, &signed);
     }
-    let answer = sender(&client, context)?.send_signed(&signed, args.options().wait);
-    submission.show(answer, &transaction.operations, &findings)
+    let sender = sender(&client, context)?;
+    let answer = sender.send_signed(&signed, args.options().wait);
+    submission.show(sender.pool(), answer, &transaction.operations, &findings)
 }
 
 /// The one key to approve with, if the user has named one.

@@ -16,7 +16,9 @@ use crate::{
     testnet::{Testnet, create::now},
 };
 use clap::Args;
-use client::{Client, Readiness, light_block, light_block_or_later};
+use client::{
+    Client, ProbedNode, first_valid_answer, light_block, light_block_or_later, probe_all,
+};
 use ledger::{
     genesis::Genesis,
     hash::BlockHash,
@@ -191,7 +193,10 @@ fn check(
     });
     if let Some((client, other)) = different {
         // If the other block is invalid, only this node is at fault, and the error names it.
-        let reordered = nodes.with_first(client);
+        let mut reordered = nodes.clone();
+        reordered
+            .clients
+            .sort_by_key(|other| other.url() != client.url());
         let (second, followed) = follow_chain(&reordered, trusted, height, &clock)?;
         if followed.trusted.hash() == other {
             return Err(forked(&report, first, second, other));
@@ -205,75 +210,51 @@ fn check(
 
 /// The nodes that respond, in the order in which they are asked.
 #[derive(Clone, Debug)]
-struct RespondingNodes<'a> {
-    clients: Vec<&'a Client>,
+struct RespondingNodes {
+    clients: Vec<Client>,
     /// The height that half of the best nodes have reached. A single node that claims to be far ahead or behind does not change it.
     height: Height,
 }
 
-impl<'a> RespondingNodes<'a> {
+impl RespondingNodes {
     /// Sorts the nodes by readiness, and then by height.
-    fn of(clients: &'a [Client]) -> Result<Self> {
-        let mut answering = Vec::new();
-        let mut last = None;
-        for client in clients {
-            match client.status(STATUS_TIMEOUT) {
-                Ok(status) => {
-                    answering.push((Readiness::of(&status), Reverse(status.height), client));
-                }
-                Err(error) => last = Some(error.into()),
-            }
-        }
-        answering.sort_by_key(|(readiness, height, _)| (*readiness, *height));
-        let Some((best, ..)) = answering.first() else {
-            let no_response = Failure::unreachable("no node is responding");
-            return Err(last.unwrap_or(no_response));
+    fn of(clients: &[Client]) -> Result<Self> {
+        let mut answers = probe_all(clients, STATUS_TIMEOUT);
+        let mut answering: Vec<ProbedNode> = answers.iter().flatten().cloned().collect();
+        answering.sort_by_key(|one| (one.head.readiness, Reverse(one.head.height)));
+        let Some(best) = answering.first() else {
+            let last = answers.pop().and_then(|answer| answer.err());
+            return Err(last.map_or_else(
+                || Failure::unreachable("no node is responding"),
+                Failure::from,
+            ));
         };
-        let equally_ready = answering
-            .iter()
-            .take_while(|(readiness, ..)| readiness == best);
-        let heights: Vec<Height> = equally_ready
-            .map(|(_, Reverse(height), _)| *height)
-            .collect();
+        let equally_ready =
+            answering.partition_point(|one| one.head.readiness == best.head.readiness);
         Ok(Self {
-            height: heights[heights.len() / 2],
-            clients: answering.iter().map(|(_, _, client)| *client).collect(),
+            height: answering[equally_ready / 2].head.height,
+            clients: answering.into_iter().map(|one| one.client).collect(),
         })
     }
 
-    /// The same nodes, with `first` in front.
-    fn with_first(&self, first: &'a Client) -> Self {
-        let others = self.clients.iter().filter(|c| c.url() != first.url());
-        Self {
-            clients: std::iter::once(first).chain(others.copied()).collect(),
-            height: self.height,
-        }
-    }
-
     /// The lowest header from `height` on that a node has.
-    fn fetch_or_later(&self, height: Height) -> Option<(&'a Client, LightBlock)> {
-        let ask = |client: &&'a Client| Some((*client, light_block_or_later(client, height).ok()?));
+    fn fetch_or_later(&self, height: Height) -> Option<(&Client, LightBlock)> {
+        let ask = |client| Some((client, light_block_or_later(client, height).ok()?));
         let answers = self.clients.iter().filter_map(ask);
         answers.min_by_key(|(_, block)| block.header.height)
     }
 
     /// Requests a header from each node until one has it, since old headers are not kept everywhere. Returns the node, too.
-    fn fetch(&self, height: Height) -> Result<(&'a Client, LightBlock)> {
+    fn fetch(&self, height: Height) -> Result<(&Client, LightBlock)> {
         let mut refusals = Vec::new();
-        let mut first = None;
-        for client in &self.clients {
-            match light_block(client, &height.to_string()) {
-                Ok(block) => return Ok((client, block)),
-                Err(error) => {
-                    refusals.push(format!("{}: {}", client.name(), error.message));
-                    first = first.or(Some(Failure::from(error)));
-                }
-            }
-        }
-        let no_response = || Failure::unreachable("no node is responding");
-        Err(Failure {
+        let found = first_valid_answer(&self.clients, |client| {
+            let block = light_block(client, &height.to_string())
+                .inspect_err(|error| refusals.push(format!("{}: {error}", client.name())))?;
+            Ok((client, block))
+        });
+        found.map_err(|error| Failure {
             message: refusals.join("; "),
-            ..first.unwrap_or_else(no_response)
+            ..Failure::from(error)
         })
     }
 }
@@ -281,7 +262,7 @@ impl<'a> RespondingNodes<'a> {
 /// The trusted starting point: `checkpoint` if given, otherwise the genesis.
 fn trusted(
     genesis: Result<Genesis>,
-    nodes: &RespondingNodes<'_>,
+    nodes: &RespondingNodes,
     checkpoint: Option<Checkpoint>,
 ) -> Result<TrustedHeader> {
     let Some(checkpoint) = checkpoint else {
@@ -307,7 +288,7 @@ fn trusted(
 
 /// Verifies the headers up to `height`. Also returns the name of the node that sent the last one.
 fn follow_chain<'a>(
-    nodes: &RespondingNodes<'a>,
+    nodes: &'a RespondingNodes,
     trusted: TrustedHeader,
     height: Height,
     clock: &Clock,

@@ -3,6 +3,7 @@
 //! A node is left behind if its height stays the same while other nodes have a higher one. On a
 //! stalled or idle chain all heights are equal, so a stream stays where it is.
 
+use super::probes::others_at;
 use crate::Client;
 use ledger::{hash::ChainId, units::Height};
 use std::time::{Duration, Instant};
@@ -41,12 +42,12 @@ impl LagWatch {
             return Vec::new();
         }
         let all = all();
-        let ahead = node.others_at(&all, (self.chain, self.height.next()), Duration::ZERO);
+        let ahead = others_at(node, &all, (self.chain, self.height.next()), Duration::ZERO);
         self.was_behind = !ahead.is_empty();
         // The first time, the block may be on its way.
         if !was_behind {
             return Vec::new();
         }
-        ahead.into_iter().map(|index| all[index].clone()).collect()
+        ahead.into_iter().cloned().collect()
     }
 }
