@@ -36,6 +36,18 @@ fn every_form_of_a_list_has_the_same_rows() {
 }
 
 #[test]
+fn damaged_utf16_is_refused() {
+    let text = "\u{feff}to,amount,memo\nbob,5,Zo".encode_utf16();
+    let lone_surrogate = text.chain([0xd800, u16::from(b'\n')]);
+    let bytes: Vec<u8> = lone_surrogate.flat_map(u16::to_le_bytes).collect();
+    let error = payments(bytes).unwrap_err();
+    assert!(
+        format!("{error:?}").contains("damaged character"),
+        "{error:?}"
+    );
+}
+
+#[test]
 fn what_could_lose_or_change_a_row_is_refused_with_its_place() {
     for (text, expected) in [
         (
