@@ -330,10 +330,6 @@ pub struct Block {
     /// Outcome codes of the transactions, in the same order. The header's `transactions_root` covers the ids and outcomes.
     #[serde(default)]
     pub outcomes: Option<Vec<Code>>,
-    /// The transactions with their contents. Only with `?details=true`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[serde(deserialize_with = "without_receipts")]
-    pub transactions_detail: Option<Vec<TransactionDetail>>,
     /// The complete header. Its hash is the block's hash.
     #[cfg_attr(feature = "schema", schema(value_type = Object))]
     pub header: Header,
@@ -345,6 +341,10 @@ pub struct Block {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "schema", schema(value_type = u64, required = true))]
     pub sent_transactions: Option<u64>,
+    /// The transactions with their contents. Only with `?details=true`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "without_receipts")]
+    pub transactions_detail: Option<Vec<TransactionDetail>>,
     /// Use this as `?from=` to get the next page of `transactions_detail`. Missing on the last page.
     #[serde(default, deserialize_with = "reading::lenient")]
     #[serde(skip_serializing_if = "Option::is_none")]

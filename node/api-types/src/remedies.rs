@@ -14,8 +14,7 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum RemedyKind {
-    // The released kinds keep their numbers, which begin at 0.
-    FindDiverged = -8,
+    FindDiverged,
     SwitchKey,
     Heal,
     SwitchFolder,
@@ -23,7 +22,7 @@ pub enum RemedyKind {
     StopCopy,
     JoinNewChain,
     WaitForTime,
-    KeepRunning = 0,
+    KeepRunning,
     FreeSpace,
     FixFiles,
     SetClock,
