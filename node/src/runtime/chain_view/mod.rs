@@ -363,6 +363,11 @@ impl ChainView {
         self.report(differences, alarms);
     }
 
+    /// See [`Attestations::record_votes`].
+    pub fn record_voters(&self, height: Height, has_voted: impl Fn(ledger::hash::Address) -> bool) {
+        lock(&self.attestations).record_votes(height, has_voted);
+    }
+
     fn report(&self, differences: impl IntoIterator<Item = Difference>, alarms: &Alarms) {
         for difference in differences {
             lock(&self.recent).keep_disputed(difference.height);
@@ -383,7 +388,7 @@ impl ChainView {
 
     /// The validators whose last attested root is not this node's, each with its height.
     pub fn differing_validators(&self) -> Vec<(PublicKey, Height)> {
-        let differing = lock(&self.attestations).differing.clone().into_iter();
+        let differing = lock(&self.attestations).differing().into_iter();
         differing
             .filter(|(key, _)| self.is_validator(key))
             .collect()

@@ -113,4 +113,8 @@ pub fn announce(published: &PublishedBlock, events: &broadcast::Sender<Event>) {
 pub fn compare_roots(published: &PublishedBlock, chain: &ChainView, alarms: &Alarms) {
     let state = &published.executed.state;
     chain.record_own_root(state.height(), state.root(), alarms);
+    let votes = &published.certificate.signatures;
+    chain.record_voters(state.height(), |voter| {
+        votes.iter().any(|vote| vote.validator == voter)
+    });
 }

@@ -5,12 +5,17 @@
 //! very height. An attestation for a height that this node has not reached waits until it has. A node with another root is reported once,
 //! and again only after it has agreed in between: so a node that attests a wrong root at every height causes one alarm.
 //!
+//! A diverged validator halts, so its vote for a later block shows that it was repaired. A node that was cut off has missed the new
+//! attestation, but still gets those blocks. It then no longer reports the difference, and serves no attestation up to it: an earlier one
+//! would claim an agreement that the difference has disproved. A vote excuses only one difference until the validator has agreed again,
+//! because a liar keeps voting.
+//!
 //! Everything is bounded: the heights that can be compared, the nodes, the attestations stored for each node, and the attestations
 //! checked for each node.
 
 use ledger::{
     envelope::{Attestation, AttestedRoot},
-    hash::StateRoot,
+    hash::{Address, StateRoot},
     keys::PublicKey,
     units::Height,
 };
@@ -36,7 +41,9 @@ pub struct Attestations {
     own: BTreeMap<Height, StateRoot>,
     attested_roots: BTreeMap<PublicKey, BTreeMap<Height, Attestation>>,
     /// Nodes whose last comparable attestation was another root, and its height.
-    pub differing: BTreeMap<PublicKey, Height>,
+    differing: BTreeMap<PublicKey, Height>,
+    /// The height of the first difference of each of those nodes after which it has voted.
+    repaired: BTreeMap<PublicKey, Height>,
     /// Attestations that agreed with this node.
     pub agreed_total: u64,
 }
@@ -63,6 +70,26 @@ impl Attestations {
             .collect()
     }
 
+    /// Records which validators have signed the certificate of `height`.
+    pub fn record_votes(&mut self, height: Height, has_voted: impl Fn(Address) -> bool) {
+        for (node, differs_at) in &self.differing {
+            if *differs_at < height && has_voted(node.address()) {
+                self.repaired.entry(*node).or_insert(*differs_at);
+            }
+        }
+    }
+
+    /// The nodes that still differ, each with the height of its attestation.
+    pub fn differing(&self) -> Vec<(PublicKey, Height)> {
+        let all = self.differing.iter().map(|(node, height)| (*node, *height));
+        all.filter(|(node, height)| !self.is_outdated(node, *height))
+            .collect()
+    }
+
+    fn is_outdated(&self, node: &PublicKey, attested: Height) -> bool {
+        self.repaired.get(node).is_some_and(|at| attested <= *at)
+    }
+
     fn compare(
         &mut self,
         node: PublicKey,
@@ -73,6 +100,7 @@ impl Attestations {
         if own_root == other_root {
             self.agreed_total += 1;
             self.differing.remove(&node);
+            self.repaired.remove(&node);
             return None;
         }
         let is_new = self.differing.insert(node, height).is_none();
@@ -131,6 +159,7 @@ impl Attestations {
             let oldest = oldest.map(|(node, _)| *node)?;
             self.attested_roots.remove(&oldest);
             self.differing.remove(&oldest);
+            self.repaired.remove(&oldest);
         }
         let attested_roots = self.attested_roots.entry(node).or_default();
         let replaced = attested_roots.insert(attestation.claim.height, attestation);
@@ -145,6 +174,7 @@ impl Attestations {
         self.attested_roots
             .values()
             .filter_map(|of_node| of_node.range(..=height).next_back())
+            .filter(|(height, attestation)| !self.is_outdated(&attestation.node, **height))
             .map(|(_, attestation)| attestation.clone())
             .collect()
     }

@@ -32,6 +32,32 @@ fn differs(n: u8, height: u64) -> Difference {
 }
 
 #[test]
+fn a_later_vote_outdates_one_difference_and_proves_no_agreement() {
+    let mut attestations = Attestations::default();
+    let known = |all: &Attestations| (all.differing().len(), all.newest(Height(99)).len());
+    for (height, root) in [(10, RIGHT), (15, WRONG)] {
+        attestations.record_own(Height(height), RIGHT);
+        attestations.record(attested(node(1), height, root));
+    }
+    attestations.record_votes(Height(15), |_| true);
+    attestations.record_votes(Height(16), |voter| voter != node(1).address());
+    assert_eq!(known(&attestations), (1, 1));
+    attestations.record_votes(Height(17), |_| true);
+    assert_eq!(known(&attestations), (0, 0));
+
+    for (height, root, expected) in [
+        (20, WRONG, (1, 1)),
+        (30, RIGHT, (0, 1)),
+        (40, WRONG, (0, 0)),
+    ] {
+        attestations.record_own(Height(height), RIGHT);
+        attestations.record(attested(node(1), height, root));
+        attestations.record_votes(Height(height + 1), |_| true);
+        assert_eq!(known(&attestations), expected, "{height}");
+    }
+}
+
+#[test]
 fn a_node_that_differs_is_reported_once_whichever_root_came_first() {
     let mut attestations = Attestations::default();
     assert_eq!(attestations.record(attested(node(1), 10, WRONG)), None);
