@@ -45,6 +45,7 @@ class Tls(unittest.TestCase):
 
         local, expected = "http://127.0.0.1:26001", {"paris": "https://paris:26001"}
         eventually("both are announced", lambda: announced() == expected | {"rome": f"https://{rome.address}:26001"})
+        eventually("it is shown", lambda: program("status paris --dir node")["nodes"][0]["http"] == expected["paris"])
         self.assertIn("height", program("query validators --node rome --dir node --ca-file ca.pem"))
         self.assertEqual(paris.get(f"http://{paris.address}:26001/v1/status", token)[0], 200)
         self.assertEqual(paris.get(f"{local}/v1/status")[0], 401)

@@ -215,6 +215,17 @@ impl Selection {
         })
     }
 
+    /// These nodes of `dir`, without its remotes or the nodes that it has found.
+    pub fn only(dir: &Path, nodes: Vec<KnownNode>) -> Self {
+        Self {
+            dir: dir.to_owned(),
+            nodes,
+            others: Vec::new(),
+            is_given: false,
+            is_bound: false,
+        }
+    }
+
     /// For a check, which must not pass for another chain than that of a folder that the user chose.
     /// The default folder may be a testnet that has nothing to do with the named nodes.
     #[must_use]

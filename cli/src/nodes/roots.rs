@@ -3,23 +3,22 @@
 use super::{
     KnownNode, OTHER_CHAIN_HELP, REMOTE_TIMEOUT, Selection,
     agreement::{
-        self, AnsweringNode, ComparisonOptions, ComparisonRole, JudgedNode, NodeToCompare,
-        NodeVerdict, RootComparison, RootVerdict, UnknownReason, text::NamedVerdict,
+        self, ComparisonOptions, ComparisonRole, JudgedNode, NodeToCompare, NodeVerdict,
+        RootComparison, RootVerdict, UnknownReason, text::NamedVerdict,
     },
-    ask_all, chain_of, known_nodes, none_answers, other_chain_text,
-    others::{self, OtherNode},
+    ask_all, none_answers,
+    others::OtherNode,
+    status::NetworkStatus,
 };
-use crate::{
-    failure::{Failure, Result},
-    testnet::process::{ProcessState, process_state},
+use crate::failure::{Failure, Result};
+use client::{
+    Client,
+    api::{ProblemKind, RemedyKind},
 };
-use client::Client;
 use ledger::{
-    hash::{Address, ChainId, StateRoot},
-    text::secrets::without_passwords,
+    hash::{Address, StateRoot},
     units::Height,
 };
-use node::runtime::ANOTHER_ROOT;
 use serde::Serialize;
 
 #[derive(Clone, Debug, Serialize)]
@@ -118,106 +117,45 @@ pub struct LeftOutNode {
     pub has_other_chain: bool,
 }
 
-/// [`compare`] for the nodes of a selection. It names those that it leaves out.
-pub fn compare_nodes(selection: &Selection, options: ComparisonOptions<'_>) -> Result<Roots> {
-    let answers = ask_all(&selection.nodes, |node| node.answer(REMOTE_TIMEOUT));
-    let found: Vec<ChainId> = answers
-        .iter()
-        .flatten()
-        .map(|answer| answer.status.chain_id)
-        .collect();
-    let own = selection.has_remotes().then(|| chain_of(&selection.dir));
-    let Some(chain) = selection.expected_chain(own.transpose()?.flatten(), &found) else {
-        let failures: Vec<Failure> = answers.into_iter().filter_map(Result::err).collect();
-        return Err(match selection.has_remotes() || selection.is_given {
-            true => none_answers(&failures),
-            false => selection.none_running(),
-        });
-    };
-    let own_absence = answers
-        .first()
-        .and_then(|own| Some(own.as_ref().ok()?.status.absence.clone()));
-    let (nodes, failures): (Vec<_>, Vec<_>) = (selection.nodes.iter().zip(answers))
-        .map(|(node, answer)| to_compare(selection, node, answer, chain))
-        .unzip();
-    if failures.iter().all(Option::is_some) {
-        return Err(none_answers(&Vec::from_iter(
-            failures.into_iter().flatten(),
-        )));
-    }
-    let unselected = if options.adds_validators && selection.is_given {
-        unselected_nodes(selection, chain)
-    } else {
-        Vec::new()
-    };
-    let options = ComparisonOptions {
-        prefers_common_height: true,
-        unselected: &unselected,
-        ..options
-    };
-    let (comparison, others) = others::compare_all(selection, nodes, Some(chain), options);
-    let mut roots = report(&comparison, options.height.is_some())?;
-    for ((known, judged), failure) in selection.nodes.iter().zip(&comparison.nodes).zip(failures) {
-        let hidden = |absence| OtherNode::if_hidden(known, judged, selection, absence, true);
-        if let Some(other) = own_absence.as_ref().and_then(hidden) {
-            roots.others.push(other);
-        } else if let (Err(why), Some(failure)) = (&judged.node.answer, failure) {
-            roots.missing.push(judged.node.name.clone());
-            roots.left_out.push(LeftOutNode {
-                name: judged.node.name.clone(),
-                why: why.clone(),
-                verdict: judged.verdict.clone(),
-                has_other_chain: failure.code == "other_chain",
-            });
-        }
-    }
-    roots.others.extend(others);
-    Ok(roots)
-}
-
-/// The nodes of the folder that `--node` has left out. A validator's own answer is better evidence
-/// than its attestation, which still agrees for some seconds after it has stopped.
-fn unselected_nodes(selection: &Selection, chain: ChainId) -> Vec<NodeToCompare> {
-    let mut known = known_nodes(&selection.dir).unwrap_or_default();
-    known.retain(|node| !selection.nodes.iter().any(|given| given.is_same(node)));
-    ask_all(&known, |known| {
-        let (mut node, _) = to_compare(selection, known, known.answer(known.timeout()), chain);
-        if node.role == ComparisonRole::Selected {
-            node.role = ComparisonRole::Other;
-        }
-        node
-    })
-}
-
-/// Also returns the error of a node whose answer cannot be used.
-fn to_compare(
+/// Also names the nodes that the survey of `selection` has left out.
+///
+/// # Errors
+/// Like [`compare`].
+pub fn of_survey(
+    status: &NetworkStatus,
     selection: &Selection,
-    node: &KnownNode,
-    answer: Result<AnsweringNode>,
-    chain: ChainId,
-) -> (NodeToCompare, Option<Failure>) {
-    use ComparisonRole::{Selected, Skipped};
-    let (why, role, failure) = match answer {
-        Ok(answer) if answer.status.chain_id == chain => {
-            return (NodeToCompare::answering(answer, Selected), None);
-        }
-        Ok(answer) => {
-            let why = other_chain_text(answer.status.chain_id, chain);
-            let message = format!("{} {why}", without_passwords(node.name()));
-            (
-                why,
-                Skipped,
-                Failure::failed("other_chain", message).help(OTHER_CHAIN_HELP),
-            )
-        }
-        Err(failure) => match node.member().map(process_state) {
-            Some(ProcessState::Stopped) => ("stopped".into(), Skipped, failure),
-            Some(ProcessState::Paused) => ("paused".into(), Skipped, failure),
-            Some(ProcessState::Running) => ("not responding".into(), Selected, failure),
-            None => (without_passwords(&failure.message), Selected, failure),
-        },
-    };
-    (node.silent(&selection.dir, why, role), Some(failure))
+    is_height_given: bool,
+) -> Result<Roots> {
+    let (mut left_out, mut failures) = (Vec::new(), Vec::new());
+    for (node, judged) in status.nodes.iter().zip(&status.comparison.nodes) {
+        let Err(why) = &judged.node.answer else {
+            continue;
+        };
+        let name = judged.node.name.clone();
+        let has_other_chain = node.other_chain_text(status.chain_id).is_some();
+        failures.push(match has_other_chain {
+            true => Failure::failed("other_chain", format!("{name} {why}")).help(OTHER_CHAIN_HELP),
+            false => node.silence(),
+        });
+        left_out.push(LeftOutNode {
+            name,
+            why: why.clone(),
+            verdict: judged.verdict.clone(),
+            has_other_chain,
+        });
+    }
+    if status.running().next().is_none() && !selection.has_remotes() && !selection.is_given {
+        return Err(selection.none_running());
+    }
+    if failures.len() == status.nodes.len() {
+        return Err(none_answers(&failures));
+    }
+    Ok(Roots {
+        missing: left_out.iter().map(|node| node.name.clone()).collect(),
+        left_out,
+        others: status.others.clone(),
+        ..report(&status.comparison, is_height_given)?
+    })
 }
 
 /// Compares the nodes with each other, at `height` or else at the newest height of each. It checks
@@ -323,9 +261,14 @@ fn report(comparison: &RootComparison, is_height_given: bool) -> Result<Roots> {
 }
 
 fn reported_dispute(judged: &JudgedNode) -> Option<String> {
-    let problems = &judged.node.answer.as_ref().ok()?.status.problems;
-    let problem = problems.iter().find(|text| text.contains(ANOTHER_ROOT))?;
-    Some(format!("{} reports that {problem}", judged.node.name))
+    let (name, status) = (&judged.node.name, &judged.node.answer.as_ref().ok()?.status);
+    let mut problems = status.problem_details.iter();
+    let problem = problems.find(|problem| problem.kind == ProblemKind::RootDiffers);
+    // Release 0.1.7 names only the remedy.
+    let text = problem.map_or("a validator has signed another state root", |one| {
+        &one.message
+    });
+    (status.advises(RemedyKind::FindDiverged)).then(|| format!("{name} reports that {text}"))
 }
 
 fn node_root(judged: &JudgedNode, height: Height) -> Option<NodeRoot> {

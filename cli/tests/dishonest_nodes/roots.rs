@@ -232,7 +232,8 @@ fn an_old_node_can_only_report_that_a_hidden_validator_differs() {
     let world = World::new();
     let url = named(&world.chain, "old", |target, (_, answer)| {
         if target == "/v1/status" {
-            answer["problems"] = json!(["validator v has signed another state root at height 1"]);
+            answer["problems"] = json!(["in any words"]);
+            answer["remedies"] = json!([{"kind": "find_diverged", "action": ""}]);
         }
     });
     world.program().ok(&format!("remote add old {url}"));

@@ -4,6 +4,7 @@ use ledger::{
     hash::Address,
     keys::PublicKey,
     units::{Height, Power, TimestampMs},
+    validators::ValidatorSet,
 };
 use serde::{Deserialize, Serialize};
 
@@ -51,6 +52,30 @@ pub struct FaultTolerance {
     /// `votes` if this node has watched the votes, `reports` if validators have told it.
     #[cfg_attr(feature = "schema", schema(example = "votes"))]
     pub source: String,
+}
+
+impl FaultTolerance {
+    /// The figure by voting power alone, whatever the links between the validators.
+    pub fn of(set: &ValidatorSet, is_absent: impl Fn(&Address) -> bool, source: &str) -> Self {
+        let present = set.iter().filter(|one| !is_absent(&one.address));
+        let mut powers: Vec<u64> = present.map(|validator| validator.power.0).collect();
+        let present_power: u64 = powers.iter().sum();
+        // In the worst case, the strongest fail first.
+        powers.sort();
+        let mut left = present_power;
+        let may_fail = powers.iter().rev().take_while(|power| {
+            left -= **power;
+            set.is_quorum(Power(left))
+        });
+        let quorum = ValidatorSet::quorum_of(set.total());
+        Self {
+            total_power: set.total(),
+            absent_power: Power(set.total().0 - present_power),
+            spare_power: present_power.cast_signed() - quorum.0.cast_signed(),
+            spare_validators: may_fail.count() as u64,
+            source: source.into(),
+        }
+    }
 }
 
 /// The outages that a node has observed.

@@ -73,6 +73,9 @@ pub struct Status {
     /// votes do not arrive, or its key is used on two machines. Empty if all is well.
     #[serde(default)]
     pub problems: Vec<String>,
+    /// The same problems in the same order, each with its kind. Release 0.1.7 does not send them.
+    #[serde(default)]
+    pub problem_details: Vec<crate::Problem>,
     /// Whether this validator's votes reach the others; null on other nodes, and before there are certificates to check.
     #[serde(default)]
     pub votes_included: Option<VotesIncluded>,

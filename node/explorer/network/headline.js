@@ -77,8 +77,8 @@ function mentionFaults({ faults }) {
 
 /** What needs an operator although blocks come. Absent, diverged and outdated nodes are named already. @type {(nodes: NetworkNode[]) => Part[]} */
 function describeProblems(nodes) {
-  const isNew = (/** @type {string} */ problem) => !problem.includes('needs protocol');
-  const problemOf = (/** @type {NetworkNode} */ node) => !node.divergedAt && [...node.problems, ...node.reports].find(isNew);
+  const problemOf = (/** @type {NetworkNode} */ node) =>
+    !node.divergedAt && [...node.problems, ...node.reports].find(({ kind }) => kind !== 'needs_upgrade')?.message;
   const node = nodes.find(problemOf);
   return node ? [{ text: ` ${node.name} reports a problem: ${problemOf(node)}.`, isWrong: true }] : [];
 }

@@ -20,6 +20,10 @@ import { unknown } from './verdict.js';
  *   | 'waiting' | 'unknown'} Condition
  */
 /**
+ * `validator` is the address of the validator that it is about.
+ * @typedef {{ kind: string, message: string, validator?: string | null }} Problem
+ */
+/**
  * `index` is its place in all lists. `number` decides its color, and `label` is in its circle. `since` is the time at which it
  * stopped answering. `isVoting` is null if that is unknown, and `absence` its entry among the
  * `absent_validators`. `isSeen` means that it has answered this page, and `answers` that it still does.
@@ -29,8 +33,8 @@ import { unknown } from './verdict.js';
  *   isSeen: boolean, barrier: Endpoint['barrier'], height: number, behind: number, waiting: number, peers: number, sync: any,
  *   remedy: { action: string, condition: string | null } | null, answers: boolean, isCurrent: boolean, isTestnet: boolean,
  *   root: string | null, earliest: number, divergedAt?: number, verdict: import('./verdict.js').Verdict, verdictTime?: number,
- *   side?: number, misses: string[], reports: string[],
- *   fetched: any, problems: string[], notices: string[], version: string | null, round: number | null, signer: string | null, refusal: string }} NetworkNode
+ *   side?: number, misses: string[], reports: Problem[],
+ *   fetched: any, problems: Problem[], notices: string[], version: string | null, round: number | null, signer: string | null, refusal: string }} NetworkNode
  */
 /**
  * The `fault_tolerance` that the node at `url` serves.
@@ -46,13 +50,29 @@ const LAG_MAX_MS = 3000;
 /** As in `style.css`. */
 const COLORS = 8;
 /** Every healthy node repeats these problems of a validator or of the chain. */
-const ECHO = /^validator .* (is absent since|has signed another state root) |^the chain is stalled/;
+const ECHOES = ['validator_absent', 'root_differs', 'stalled'];
 
 /** Healing a partition does not make such a node vote. @type {Condition[]} */
 export const FAILED = ['down', 'lost', 'diverged', 'outdated'];
 
 /** Whether a node has seen no new block for some seconds. @type {(status: any) => boolean} */
 const isStanding = (status) => (status?.stands_still_seconds ?? null) !== null;
+
+/**
+ * Release 0.1.7 sends no kinds, but its remedies show what its problems are about. `typed_problems`
+ * in node/api-types/src/problems.rs has the same rule.
+ * @type {(status: any) => Problem[]}
+ */
+function problemsOf(status) {
+  if (status.problem_details) return status.problem_details;
+  const advised = (status.remedies ?? []).map(({ kind }) => kind);
+  const onlyReports = !isStanding(status) && advised.every((kind) => ['find_diverged', 'start_validators'].includes(kind));
+  let kind = 'unknown';
+  if (advised.includes('update_program')) kind = 'needs_upgrade';
+  else if (onlyReports && advised.includes('find_diverged')) kind = 'root_differs';
+  else if (onlyReports && advised.includes('start_validators') && status.absent_validators?.length) kind = 'validator_absent';
+  return status.problems.map((message) => ({ kind, message }));
+}
 
 /** Whether the chain continues without a node. @type {(endpoint: Endpoint, all: Endpoint[]) => boolean} */
 export const isLeftBehind = ({ status, behind }, all) =>
@@ -82,7 +102,7 @@ export function describeNodes(network, absent, blocksPerSecond, now) {
     const isVoting = validator && absent ? !absence : null;
     const trouble = endpoint && troubleOf(endpoint, isVoting, blocksPerSecond, now);
     const answers = Boolean(status) && endpoint?.failed === null;
-    const problems = answers ? status.problems : [];
+    const problems = answers ? problemsOf(status) : [];
     const rest = answers && !validator ? 'follows' : answers || endpoint?.isConnected ? 'running' : 'unknown';
     return {
       index,
@@ -116,8 +136,8 @@ export function describeNodes(network, absent, blocksPerSecond, now) {
       // Blocks do not help a diverged node to catch up.
       sync: (answers && (!status.alarm || status.sync?.mode === 'snapshot') && status.sync) || null,
       fetched: status?.fetched ?? null,
-      problems: problems.filter((problem) => !ECHO.test(problem)),
-      reports: problems.filter((problem) => ECHO.test(problem) && !problem.includes(' is absent since ')),
+      problems: problems.filter(({ kind }) => !ECHOES.includes(kind)),
+      reports: problems.filter(({ kind }) => ECHOES.includes(kind) && kind !== 'validator_absent'),
       notices: (answers && status.notices) || [],
       remedy: (answers && status.remedies?.find(({ kind }) => kind !== 'find_diverged' && (kind !== 'start_validators' || isStanding(status)))) || null,
       version: status?.version ?? null,
@@ -135,7 +155,8 @@ export function addVerdicts(nodes, roots) {
     if (verdict.result !== 'unknown') node.verdictTime = roots.headers.get(verdict.height)?.time;
     if (!hasDiverged(node)) continue;
     if (node.condition !== 'down') node.condition = 'diverged';
-    for (const other of nodes) other.reports = other.reports.filter((report) => !report.startsWith(`validator ${node.name} `));
+    const isAboutIt = (/** @type {Problem} */ { kind, validator }) => kind === 'root_differs' && (!validator || validator === node.address);
+    for (const other of nodes) other.reports = other.reports.filter((report) => !isAboutIt(report));
   }
 }
 
@@ -225,8 +246,7 @@ function troubleOf(endpoint, isVoting, blocksPerSecond, now) {
   }
   if (!status) return undefined;
   if (status.alarm) return 'diverged';
-  // The status has only the text of the alarm `needs_upgrade`.
-  if (status.problems.some((problem) => problem.includes('needs protocol'))) return 'outdated';
+  if (problemsOf(status).some(({ kind }) => kind === 'needs_upgrade')) return 'outdated';
   if (status.sync) return 'joining';
   if (isBehind(endpoint, blocksPerSecond)) return 'behind';
   // When the chain stands still, no node is ready.

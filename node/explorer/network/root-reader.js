@@ -111,7 +111,7 @@ export class RootReader {
         if (isValid) attested.set(validator, { height, root: hash.write(root) });
       }
     };
-    // Nodes of earlier releases lack the route.
+    // If one source fails, the others may have the attestations.
     for (const source of sources.slice(0, SOURCES_MAX)) await read(source).catch(() => {});
     return attested;
   }

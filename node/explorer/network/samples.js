@@ -1,4 +1,4 @@
-// The last hour of the charts. The node keeps it. Older nodes do not, and one that has just started has nothing yet. Then the charts show
+// The last hour of the charts. The node keeps it, but one that has just started has nothing yet. Then the charts show
 // what this page has seen itself.
 
 /** @typedef {{ time: number, height: number, transactions: number, mempool: number, memory_bytes?: number, latency_ms?: number }} Sample */

@@ -353,6 +353,13 @@ test('a state root that is not that of the block is found', () => {
   assert.match(nodesPage(network), /node3×differs at 20 · \w+ · its API, 5 s oldnode2unknown · no state root yetnode0agrees at 20/);
 });
 
+/** The fields of a status for problems and remedies. Release 0.1.7 has no `problem_details`. */
+const reporting = (/** @type {any[]} */ details, /** @type {string[]} */ remedies, hasKinds = true) => ({
+  problems: details.map(({ message }) => message),
+  problem_details: hasKinds ? details : undefined,
+  remedies: remedies.map((kind) => ({ kind, action: kind === 'find_diverged' ? 'Leave this node running' : 'Act' })),
+});
+
 test('the verdicts are those of the command line', () => {
   const { vectors } = JSON.parse(readFileSync(new URL('../../../docs/vectors/verdicts.json', import.meta.url), 'utf8'));
   assert.ok(vectors.length > 0);
@@ -360,11 +367,14 @@ test('the verdicts are those of the command line', () => {
 });
 
 test('a diverged validator or follower is named, and the nodes that report it look healthy', () => {
-  for (const name of ['node2', 'node4']) {
+  for (const [name, validator] of [['node2', 'a2'], ['node2', ''], ['node4', '']]) {
     const network = testnet(4);
     network.add([listed('node4')]);
-    const problems = [`validator ${name} has signed another state root at height 9`, `validator ${name} is absent since height 9`];
-    says(network, 'node0', { problems, disputed: 9, remedies: [{ kind: 'find_diverged', action: 'Leave this node running' }] });
+    const problems = [
+      { kind: 'root_differs', validator, message: `validator ${name} has signed another state root at height 9` },
+      { kind: 'validator_absent', validator, message: `validator ${name} is absent since height 9` },
+    ];
+    says(network, 'node0', { ...reporting(problems, ['find_diverged', 'start_validators'], Boolean(validator)), disputed: 9 });
     says(network, name, { height: 8, alarm: 'diverged', disputed: 9, sync: { mode: 'blocks', height: 10, peers: 3, bytes_per_second: 0 } });
     assert.equal(firstLine(network), `${name} has diverged at block 9. The chain is running.`);
     assert.doesNotMatch(textOf(firstPage(network)) + nodesPage(network), /catching up|has signed|absent since|Leave this|All nodes agree/);
@@ -429,17 +439,28 @@ test('among 50 nodes, the first page names the odd one first', () => {
 });
 
 test('a node that lacks the rules of the chain needs a newer binary', () => {
+  for (const hasKinds of [true, false]) {
+    const network = testnet(4);
+    const fields = reporting([{ kind: 'needs_upgrade', message: 'in any words' }], ['update_program'], hasKinds);
+    network.answered(urlOf('node2'), statusOf('node2', { ready: false, ...fields }), START);
+    says(network, 'node0', figure(4, 2));
+    assert.equal(sentence(network, 100), 'The chain is running. node2 needs a newer binary, and any further failure would stall it.');
+  }
+});
+
+test('a node of 0.1.7 that only misses a validator has no problem of its own', () => {
   const network = testnet(4);
-  const problems = ['the chain was upgraded: block 11 needs protocol version 7'];
-  network.answered(urlOf('node2'), statusOf('node2', { ready: false, problems }), START);
-  says(network, 'node0', figure(4, 2));
-  assert.equal(sentence(network, 100), 'The chain is running. node2 needs a newer binary, and any further failure would stall it.');
+  says(network, 'node0', { ...figure(4, 3), ...reporting([{ message: 'in any words' }], ['start_validators'], false) });
+  assert.equal(sentence(network, 100), 'The chain is running. node3 does not vote, and any further failure would stall it.');
 });
 
 test('the first line has a problem that does not stop the chain', () => {
   const network = testnet(4);
-  const problems = ['validator node3 is absent since height 3', "this node's clock is about 5 min behind the validators'"];
-  network.answered(urlOf('node2'), statusOf('node2', { problems }), START);
+  const problems = [
+    { kind: 'validator_absent', message: 'validator node3 is absent since height 3' },
+    { kind: 'clock_wrong', message: "this node's clock is about 5 min behind the validators'" },
+  ];
+  network.answered(urlOf('node2'), statusOf('node2', reporting(problems, [])), START);
   assert.match(sentence(network, 100), /^The chain is running\..* node2 reports a problem: this node's clock is about 5 min behind/);
 });
 

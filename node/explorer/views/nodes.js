@@ -86,10 +86,11 @@ function votes({ condition, isVoting, absence }) {
   return absence ? h('span', { class: 'bad' }, `absent since block ${count(absence.absent_since_height)}`) : isVoting ? 'yes' : 'unknown';
 }
 
-/** @type {(problems: string[], node: NetworkNode) => Content} */
+/** @type {(problems: NetworkNode['problems'], node: NetworkNode) => Content} */
 export function withRemedy(problems, { remedy }) {
   const condition = remedy?.condition ? `, only if ${remedy.condition}` : '';
-  return withCommands([...problems, remedy ? `Remedy: ${remedy.action}${condition}` : ''].map(asSentence).join(' '));
+  const messages = problems.map(({ message }) => message);
+  return withCommands([...messages, remedy ? `Remedy: ${remedy.action}${condition}` : ''].map(asSentence).join(' '));
 }
 
 const TITLES = [

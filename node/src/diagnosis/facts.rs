@@ -2,7 +2,7 @@
 
 use super::obstacle::Observations;
 use crate::{replica::NotVoting, signer::SignerState};
-use api_types::{Remedy, RemedyKind, RemedyValidator, TestnetFault};
+use api_types::{Problem, Remedy, RemedyKind, RemedyValidator, TestnetFault};
 use ledger::{
     keys::PublicKey,
     units::{Height, TimestampMs},
@@ -127,7 +127,7 @@ impl FolderFaultKind {
 /// What a node's status says, including the node's own diagnosis.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AnswerFacts {
-    pub problems: Vec<String>,
+    pub problems: Vec<Problem>,
     pub remedies: Vec<Remedy>,
     /// Describes how the node's clock differs from that of the command.
     pub wrong_clock: Option<String>,
@@ -159,7 +159,7 @@ pub struct RuntimeFacts {
     pub stalled_height: Option<Height>,
     /// Whose votes or block that height needs. `None` if its block is already arriving.
     pub waiting_for: Option<String>,
-    pub absent_validators: Vec<String>,
+    pub absent_validators: Vec<Problem>,
     /// The node has no state, and cannot build one from the genesis.
     pub lacks_state: bool,
     /// The block log ends before a block that the node once had.
@@ -173,7 +173,7 @@ pub struct RuntimeFacts {
     pub signer: Option<SignerFacts>,
     pub double_signers: Vec<String>,
     pub has_diverged: bool,
-    pub differing_roots: Vec<String>,
+    pub differing_roots: Vec<Problem>,
 
     pub wrong_clocks: Vec<String>,
     pub block_in_future: Option<String>,

@@ -22,16 +22,14 @@ pub use facts::{
 };
 pub use obstacle::{NoSnapshot, Observations, obstacle};
 
-use api_types::{Remedy, RemedyKind as Kind, TestnetFault};
+use api_types::{Problem, ProblemKind, Remedy, RemedyKind as Kind, TestnetFault};
 use ledger::units::TimestampMs;
 
-/// The problem of a node whose state root is not the certified one.
-pub const DIVERGED: &str = "this node has diverged: its state differs from the certified state";
+const DIVERGED: &str = "this node has diverged: its state differs from the certified state";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Diagnosis {
-    /// One sentence each.
-    pub problems: Vec<String>,
+    pub problems: Vec<Problem>,
     /// In the order in which to try them.
     pub remedies: Vec<Remedy>,
     /// The first fault that keeps the node from starting.
@@ -100,9 +98,13 @@ impl Diagnosis {
         self.remedies.push(kind.into());
     }
 
-    fn add(&mut self, problem: impl Into<String>, kind: Kind) {
-        self.problems.push(problem.into());
-        self.advise(kind);
+    fn report(&mut self, problem: ProblemKind, message: impl Into<String>) {
+        self.problems.push(Problem::new(problem, message));
+    }
+
+    fn add(&mut self, problem: ProblemKind, message: impl Into<String>, remedy: Kind) {
+        self.report(problem, message);
+        self.advise(remedy);
     }
 
     /// Removes the remedies of these kinds, and returns whether there were any.
@@ -138,7 +140,13 @@ impl Diagnosis {
                 Kind::SetClock
             }
         };
-        self.add(&fault.message, kind);
+        let problem = match fault.kind {
+            Fault::AbandonedBranch => ProblemKind::AbandonedBranch,
+            Fault::Evidence => ProblemKind::DoubleSigning,
+            Fault::BlockInFuture(_) => ProblemKind::ClockWrong,
+            _ => ProblemKind::Folder,
+        };
+        self.add(problem, &fault.message, kind);
         if kind != Kind::Start && fault.kind.prevents_start() {
             self.refusal.get_or_insert_with(|| fault.clone());
         }
@@ -155,10 +163,10 @@ impl Diagnosis {
         self.remedies.extend_from_slice(&answer.remedies);
         // The node has not noticed the difference.
         if answer.has_diverged && answer.problems.is_empty() {
-            self.add(DIVERGED, Kind::Restart);
+            self.add(ProblemKind::Diverged, DIVERGED, Kind::Restart);
         }
         if let Some(problem) = &answer.wrong_clock {
-            self.add(problem, Kind::SetClock);
+            self.add(ProblemKind::ClockWrong, problem, Kind::SetClock);
         }
         if !self.remedies.is_empty() {
             return;

@@ -2,7 +2,8 @@
 
 use super::{DIVERGED, Diagnosis, STOP_THE_NODE, facts::RuntimeFacts, obstacle::obstacle, signer};
 use crate::replica::NotVoting;
-use api_types::{Remedy, RemedyKind as Kind};
+use api_types::{Problem, ProblemKind, Remedy, RemedyKind as Kind};
+use ledger::units::Power;
 
 const UNSAVED: &str = "this node's files are damaged, and its memory may hold the only copy of the \
                        state: do not stop the node before it has saved its state";
@@ -10,14 +11,14 @@ const UNSAVED: &str = "this node's files are damaged, and its memory may hold th
 impl Diagnosis {
     pub(super) fn add_runtime(&mut self, node: &RuntimeFacts) {
         if node.has_unsaved_state {
-            self.add(UNSAVED, Kind::KeepRunning);
+            self.add(ProblemKind::UnsavedState, UNSAVED, Kind::KeepRunning);
         }
         // All other problems would follow from either of these, and blame healthy nodes.
         if let Some(problem) = &node.needs_upgrade {
-            return self.add(problem, Kind::UpdateProgram);
+            return self.add(ProblemKind::NeedsUpgrade, problem, Kind::UpdateProgram);
         }
         if let Some(problem) = &node.went_back {
-            return self.add(problem, Kind::Inspect);
+            return self.add(ProblemKind::AbandonedBranch, problem, Kind::Inspect);
         }
         // A diverged node rejects the next block itself.
         if !node.has_diverged {
@@ -37,16 +38,22 @@ impl Diagnosis {
     fn add_chain(&mut self, node: &RuntimeFacts) {
         let network = &node.network;
         let obstacle = obstacle(network);
-        self.problems.extend(node.before_genesis.clone());
-        self.problems.extend(node.lost_blocks.clone());
+        if let Some(problem) = &node.before_genesis {
+            self.report(ProblemKind::BeforeGenesis, problem);
+        }
+        if let Some(problem) = &node.lost_blocks {
+            self.report(ProblemKind::LostBlocks, problem);
+        }
         if let Some(why) = &obstacle {
             // A node that gets no blocks cannot tell what the chain waits for.
-            self.problems
-                .push(format!("this node cannot follow the chain: {why}"));
+            let problem = format!("this node cannot follow the chain: {why}");
+            self.report(ProblemKind::CannotFollow, problem);
         } else if let (Some(height), Some(what)) = (node.stalled_height, &node.waiting_for) {
-            self.problems.push(format!(
-                "the chain is stalled: height {height} waits for {what}"
-            ));
+            let problem = format!("the chain is stalled: height {height} waits for {what}");
+            self.problems.push(Problem {
+                height: Some(height),
+                ..Problem::new(ProblemKind::Stalled, problem)
+            });
         }
         if node.before_genesis.is_some() {
             return self.advise(Kind::Wait);
@@ -85,19 +92,26 @@ impl Diagnosis {
     fn add_own_votes(&mut self, node: &RuntimeFacts) {
         if node.votes_missing {
             self.add(
+                ProblemKind::VotesMissing,
                 "this validator's votes do not count: other validators' certificates contain none \
                  of them. No validator says that they arrive",
                 Kind::Restart,
             );
         }
         if let Some((problem, why)) = &node.not_voting {
-            self.problems.push(problem.clone());
+            self.report(ProblemKind::NotVoting, problem);
+            let gets_blocks = node.network.peers > 0 && obstacle(&node.network).is_none();
             let kinds: &[Kind] = match why {
                 // Its log knows of later votes, so no height is safe.
                 _ if node.lost_blocks.is_some() => &[],
                 _ if node.lacks_own_blocks => &[Kind::Reconnect],
                 _ if node.is_stalled => &[Kind::VoteFrom],
                 NotVoting::Until(_) => &[Kind::Wait],
+                // No peer is a validator, as behind a sentry. The others run, or no block would come.
+                NotVoting::Learning {
+                    power_present: Power(0),
+                    ..
+                } if gets_blocks => &[Kind::VoteFrom],
                 // It hears only from the validators that it is connected to.
                 NotVoting::Learning { .. } => &[Kind::Reconnect, Kind::VoteFrom],
             };
@@ -108,7 +122,7 @@ impl Diagnosis {
             && let Some((problem, remedy)) =
                 signer::problem(&signer.address, signer.state.clone(), node.stalled_height)
         {
-            self.problems.push(problem);
+            self.report(ProblemKind::Signer, problem);
             self.remedies.push(remedy);
         }
     }
@@ -120,29 +134,30 @@ impl Diagnosis {
                  two apart, so transactions that either accepts may never reach a block",
                 key.to_bech32()
             );
-            self.add(problem, Kind::StopCopy);
+            self.add(ProblemKind::KeyShared, problem, Kind::StopCopy);
         }
         for problem in &node.double_signers {
-            self.add(problem, Kind::ClearEvidence);
+            self.add(ProblemKind::DoubleSigning, problem, Kind::ClearEvidence);
         }
         for problem in &node.differing_roots {
-            self.add(problem, Kind::FindDiverged);
+            self.problems.push(problem.clone());
+            self.advise(Kind::FindDiverged);
         }
         // The status has the details under `alarm`.
         if node.has_diverged {
-            self.add(DIVERGED, Kind::Restart);
+            self.add(ProblemKind::Diverged, DIVERGED, Kind::Restart);
             self.advise(Kind::Resync);
         }
     }
 
     fn add_clocks(&mut self, node: &RuntimeFacts) {
         for problem in &node.wrong_clocks {
-            self.add(problem, Kind::SetClock);
+            self.add(ProblemKind::ClockWrong, problem, Kind::SetClock);
         }
         if let (Some(problem), Some(time)) = (&node.block_in_future, node.last_block_time)
             && node.wrong_clocks.is_empty()
         {
-            self.problems.push(problem.clone());
+            self.report(ProblemKind::ClockWrong, problem);
             self.advise_waiting_until(time);
             if !node.is_clock_confirmed {
                 self.advise(Kind::SetClock);
@@ -157,7 +172,8 @@ impl Diagnosis {
                 problem.push_str(". But do not stop the node before it has saved its state");
             }
             let is_ending = *kind == Kind::AcceptHole && node.is_backfilling;
-            self.add(problem, if is_ending { Kind::Wait } else { *kind });
+            let remedy = if is_ending { Kind::Wait } else { *kind };
+            self.add(ProblemKind::JobFailing, problem, remedy);
         }
     }
 }

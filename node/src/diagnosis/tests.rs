@@ -3,13 +3,21 @@
 use super::{FolderFaultKind as Fault, *};
 use crate::replica::NotVoting;
 use api_types::{Partition, RemedyKind::*, SlowLink};
-use ledger::{keys::PublicKey, units::Height};
+use ledger::{
+    keys::PublicKey,
+    units::{Height, Power},
+};
 use std::time::Duration;
 
 const KEY: PublicKey = PublicKey([7; 32]);
 
-/// What differs from a healthy validator, words of its problems, and its remedies.
-type Situation = (fn(&mut RuntimeFacts), &'static str, &'static [Kind]);
+/// What differs from a healthy validator, the kind and words of one problem, and its remedies.
+type Situation = (
+    fn(&mut RuntimeFacts),
+    ProblemKind,
+    &'static str,
+    &'static [Kind],
+);
 
 fn kinds(facts: &Facts) -> Vec<Kind> {
     diagnose(facts)
@@ -57,6 +65,14 @@ fn wipe_and_stall(node: &mut RuntimeFacts) {
     node.not_voting = Some(("wiped".into(), NotVoting::Until(Height(10))));
 }
 
+fn wipe(node: &mut RuntimeFacts, proven: u64) {
+    let why = NotVoting::Learning {
+        power_present: Power(proven),
+        power_needed: Power(3),
+    };
+    node.not_voting = Some((why.to_string(), why));
+}
+
 #[test]
 fn a_stopped_node_is_told_to_start_only_if_it_can() {
     let table: [(&[Fault], bool, &[Kind]); 11] = [
@@ -91,12 +107,25 @@ fn a_stopped_node_is_told_to_start_only_if_it_can() {
 #[test]
 fn each_situation_of_a_running_node_has_its_problem_and_remedies() {
     assert_eq!(diagnose(&running(|_| ())), Diagnosis::default());
-    let table: [Situation; 15] = [
+    let table: [Situation; 17] = [
+        (
+            |node| wipe(node, 0),
+            ProblemKind::NotVoting,
+            "direct peers",
+            &[VoteFrom],
+        ),
+        (
+            |node| wipe(node, 2),
+            ProblemKind::NotVoting,
+            "direct peers",
+            &[Reconnect, VoteFrom],
+        ),
         (
             |node| {
                 cut_off(node);
                 node.network.undialable = Some("set `peers`".into());
             },
+            ProblemKind::CannotFollow,
             "set `peers`",
             &[FixFiles, Reconnect, Restore],
         ),
@@ -105,17 +134,25 @@ fn each_situation_of_a_running_node_has_its_problem_and_remedies() {
                 cut_off(node);
                 node.has_diverged = true;
             },
+            ProblemKind::Diverged,
             "has diverged",
             &[Restart, Resync],
         ),
         (
             stall,
+            ProblemKind::Stalled,
             "height 8 waits for prevotes",
             &[StartValidators, Restore],
         ),
-        (cut_off, "lost all its peers", &[Reconnect, Restore]),
+        (
+            cut_off,
+            ProblemKind::CannotFollow,
+            "lost all its peers",
+            &[Reconnect, Restore],
+        ),
         (
             wipe_and_stall,
+            ProblemKind::NotVoting,
             "wiped",
             &[StartValidators, VoteFrom, Restore],
         ),
@@ -125,6 +162,7 @@ fn each_situation_of_a_running_node_has_its_problem_and_remedies() {
                 node.network.other_chain = true;
                 node.is_validator = false;
             },
+            ProblemKind::CannotFollow,
             "another chain",
             &[JoinNewChain, Reconnect],
         ),
@@ -133,6 +171,7 @@ fn each_situation_of_a_running_node_has_its_problem_and_remedies() {
                 cut_off(node);
                 node.network.other_chain = true;
             },
+            ProblemKind::CannotFollow,
             "another chain",
             &[JoinNewChain, Reconnect, Restore],
         ),
@@ -141,6 +180,7 @@ fn each_situation_of_a_running_node_has_its_problem_and_remedies() {
                 cut_off(node);
                 node.network.refused_key = Some(KEY);
             },
+            ProblemKind::CannotFollow,
             "no member",
             &[AddMember],
         ),
@@ -150,6 +190,7 @@ fn each_situation_of_a_running_node_has_its_problem_and_remedies() {
                 node.network.refused_key = Some(KEY);
                 node.network.was_validator_key = true;
             },
+            ProblemKind::CannotFollow,
             "replaced or removed",
             &[SwitchKey],
         ),
@@ -158,16 +199,19 @@ fn each_situation_of_a_running_node_has_its_problem_and_remedies() {
                 stall(node);
                 node.needs_upgrade = Some("needs protocol 12".into());
             },
+            ProblemKind::NeedsUpgrade,
             "needs protocol",
             &[UpdateProgram],
         ),
         (
             |node| node.key_shared_at = Some("rome".into()),
+            ProblemKind::KeyShared,
             "key ttpub1",
             &[StopCopy],
         ),
         (
             |node| node.block_in_future = Some("future".into()),
+            ProblemKind::ClockWrong,
             "future",
             &[WaitForTime, SetClock],
         ),
@@ -176,6 +220,7 @@ fn each_situation_of_a_running_node_has_its_problem_and_remedies() {
                 node.block_in_future = Some("future".into());
                 node.is_clock_confirmed = true;
             },
+            ProblemKind::ClockWrong,
             "future",
             &[WaitForTime],
         ),
@@ -184,6 +229,7 @@ fn each_situation_of_a_running_node_has_its_problem_and_remedies() {
                 node.failing_jobs = vec![("damaged".into(), Repair)];
                 node.has_unsaved_state = true;
             },
+            ProblemKind::UnsavedState,
             "do not stop",
             &[KeepRunning],
         ),
@@ -192,15 +238,17 @@ fn each_situation_of_a_running_node_has_its_problem_and_remedies() {
                 node.needs_upgrade = Some("too old".into());
                 node.has_unsaved_state = true;
             },
+            ProblemKind::UnsavedState,
             "do not stop",
             &[KeepRunning],
         ),
     ];
-    for (change, words, expected) in table {
+    for (change, kind, words, expected) in table {
         let facts = running(change);
-        let problems = diagnose(&facts).problems.concat();
-        assert!(problems.contains(words), "{problems}");
-        assert_eq!(kinds(&facts), expected, "{problems}");
+        let problems = diagnose(&facts).problems;
+        let is_it = |one: &Problem| one.kind == kind && one.message.contains(words);
+        assert!(problems.iter().any(is_it), "{problems:?}");
+        assert_eq!(kinds(&facts), expected, "{problems:?}");
     }
 }
 

@@ -25,7 +25,7 @@ mod transactions;
 mod upgrades;
 
 pub use error::NodeError;
-pub use health::{ANOTHER_ROOT, faults_of_stopped};
+pub use health::faults_of_stopped;
 pub use monitoring::{clocks::ClockOffset, disk};
 pub use node_folder::{
     accepted_file::{salvage_accepted, still_waiting},

@@ -1,15 +1,11 @@
-//! Finds the causes that many nodes of a testnet would report: a partition, or a node that is down.
-//!
-//! Each cause is one failed check, and the reports of the healthy nodes about it are left out.
+//! The failed checks for the causes that many nodes of a testnet report: a partition, a stopped
+//! node, or a node whose folder is gone.
 
 use super::Check;
 use crate::{
     failure::Result,
     nodes::{
-        status::{
-            NodeStatus, State, is_about_absence, is_about_no_blocks, is_about_stall,
-            partition_effect,
-        },
+        status::{NetworkStatus, State},
         view::fault_text,
     },
     testnet::{
@@ -18,7 +14,8 @@ use crate::{
         network_config::{former_nodes, peer_id},
     },
 };
-use client::api::TestnetFault;
+use client::api::{Problem, ProblemKind, TestnetFault};
+use ledger::hash::Address;
 use std::collections::BTreeMap;
 
 #[derive(Default)]
@@ -26,16 +23,16 @@ pub(super) struct Causes {
     pub checks: Vec<Check>,
     /// The names of the nodes that are down or gone, by their peer ids.
     pub missing_peers: BTreeMap<String, String>,
-    /// The nodes that are down, and the validators behind them.
-    unheard: Vec<String>,
+    /// The nodes whose folders are gone. They have no row in the survey.
+    gone: Vec<Address>,
     /// Whether one of the causes can keep blocks from the running nodes.
     pub explains_stall: bool,
 }
 
 impl Causes {
     /// A testnet whose nodes are all stopped has none.
-    pub fn find(testnet: &Testnet, members: &[Member], nodes: &[NodeStatus]) -> Result<Self> {
-        let mut causes = Self::default();
+    pub fn find(testnet: &Testnet, members: &[Member], status: &NetworkStatus) -> Result<Self> {
+        let (mut causes, nodes) = (Self::default(), &status.nodes);
         if nodes.iter().all(|node| node.state == State::Stopped) {
             return Ok(causes);
         }
@@ -43,13 +40,9 @@ impl Causes {
         let layout = Layout::of(testnet).unwrap_or_default();
         for (member, node) in members.iter().zip(nodes) {
             let name = &member.name;
-            if node.state == State::Running {
-                continue;
-            }
-            causes.unheard.push(name.clone());
-            causes
-                .unheard
-                .extend(layout.guarded_by(name).map(Into::into));
+            let is_validator = status.is_validator(node);
+            let is_unheard = node.state != State::Running || status.lacks_sentry(node);
+            causes.explains_stall |= is_validator && is_unheard;
             if node.state == State::Stopped {
                 let key = member.dir.key().ok().map(|key| key.public_key());
                 causes
@@ -59,7 +52,13 @@ impl Causes {
                 if !layout.is_sentry(name) {
                     help += &format!(", or remove it with `tintype testnet remove {name}`");
                 }
-                let found = Err((stopped_text(name, nodes), help));
+                let mut running = status.running();
+                let text =
+                    match is_validator && running.all(|one| one.stands_still_seconds.is_some()) {
+                        true => "it is stopped, and the chain is stalled",
+                        false => "it is stopped, while other nodes run",
+                    };
+                let found = Err((text.into(), help));
                 causes.checks.push(Check::of(member, "process", found));
             }
         }
@@ -75,46 +74,34 @@ impl Causes {
             causes
                 .checks
                 .push(Check::new(format!("{name}: folder"), found));
-            causes.missing_peers.insert(peer_id(&key), name.clone());
-            causes.unheard.push(name);
+            causes.missing_peers.insert(peer_id(&key), name);
+            causes.gone.push(key.address());
+            let validators = status.comparison.validators.as_ref();
+            causes.explains_stall |=
+                validators.is_some_and(|all| all.get(&key.address()).is_some());
         }
-        if let Some(partition) = testnet
-            .partition()
-            .filter(|_| partition_effect(nodes).is_some())
+        let is_partition = |fault: &&TestnetFault| matches!(fault, TestnetFault::Partition(_));
+        if let Some(partition) = status.faults.iter().find(is_partition)
+            && status.partition_effect().is_some()
         {
-            let found = fault_text(&TestnetFault::Partition(partition), nodes);
+            let found = fault_text(partition, status);
             let help = "end it with `tintype testnet heal`".into();
             causes
                 .checks
                 .push(Check::new("network", Err((found, help))));
             causes.explains_stall = true;
         }
-        causes.explains_stall |= causes.unheard.iter().any(|name| is_validator(name, nodes));
         Ok(causes)
     }
 
     /// Whether a problem of a running node only reports one of the causes.
-    pub fn explains(&self, node: &str, problem: &str) -> bool {
-        let unheard = Vec::from_iter(self.unheard.iter().map(String::as_str));
-        is_about_absence(problem, &unheard)
-            || self.explains_stall && is_about_stall(problem)
-            || unheard.contains(&node) && is_about_no_blocks(problem)
-    }
-}
-
-/// A stopped node that has joined the validators later is known as one only by its absence.
-fn is_validator(name: &str, nodes: &[NodeStatus]) -> bool {
-    nodes.iter().any(|node| {
-        let mut absent = node.absence.absent_validators.iter().flatten();
-        node.name == name && node.validator || absent.any(|one| one.name.as_deref() == Some(name))
-    })
-}
-
-/// Says that a node is stopped, and what follows from that.
-fn stopped_text(name: &str, nodes: &[NodeStatus]) -> String {
-    let mut running = nodes.iter().filter(|node| node.state == State::Running);
-    match is_validator(name, nodes) && running.all(|node| node.stands_still_seconds.is_some()) {
-        true => "it is stopped, and the chain is stalled".into(),
-        false => "it is stopped, while other nodes run".into(),
+    pub fn explains(&self, problem: &Problem) -> bool {
+        match problem.kind {
+            ProblemKind::Stalled => self.explains_stall,
+            ProblemKind::ValidatorAbsent => problem
+                .validator
+                .is_some_and(|one| self.gone.contains(&one)),
+            _ => false,
+        }
     }
 }

@@ -8,21 +8,20 @@ mod peers;
 use crate::{
     failure::{Failure, Result},
     nodes::{
-        agreement::{NodeVerdict, RootVerdict, UnknownReason, text},
+        KnownNode, Selection,
+        agreement::{Certifier, ComparisonOptions, NodeVerdict, RootVerdict, UnknownReason, text},
         chain_of,
         context::Context,
         folder::{Checked, FolderChecks, check_disk},
-        remedies::{self, Advice},
-        remotes,
-        status::{NodeStatus, Poller, State},
+        remedies, remotes,
+        status::{NetworkStatus, NodeStatus, State, Survey},
         strictness::{StrictArgs, unchecked},
-        view::{fault_text, has_diverged_validator, tolerance_verdict},
+        view::{fault_text, tolerance_verdict},
     },
     output::table::{table, visible},
     testnet::{Member, Testnet, blocks::last_block, create::now},
 };
 use causes::Causes;
-use client::api::Absence;
 use ledger::{hash::ChainId, protocol::Rules, state::long::is_large};
 use node::config::NodeDir;
 use serde::Serialize;
@@ -83,36 +82,27 @@ pub fn run(context: &Context, strict: StrictArgs) -> Result {
     let chain = chain.ok().flatten();
     checks.extend(upgrade_advice(&members));
     let folders = Vec::from_iter(members.iter().map(|member| check_folder(member, chain)));
-    let faults = folders.iter().map(FolderChecks::faults).collect();
-    let (nodes, others, certificate_fault) = Poller::poll_members(&context.dir, &members, faults);
-    checks.extend(certificate_fault.map(|fault| {
+    let status = survey(&context.dir, chain, &members, &folders);
+    checks.extend(status.comparison.certificate_fault.clone().map(|fault| {
         let help = "run `tintype verify chain`".into();
         Check::new("certificates", Err((fault, help)))
     }));
-    let mut verdicts = Vec::from_iter(nodes.iter().map(|node| (&*node.name, &node.verdict)));
-    verdicts.extend(others.iter().map(|node| (&*node.name, &node.verdict)));
-    let difference = text::difference(&verdicts);
-    let uncertified = strict.check(uncertified_roots(context, &nodes));
-    let has_diverged = has_diverged_validator(&nodes, &others);
-    let testnet = Testnet::at(&context.dir);
-    let injected = testnet.faults().unwrap_or_default();
-    let injected = Vec::from_iter(injected.iter().map(|fault| fault_text(fault, &nodes)));
-    let causes = Causes::find(&testnet, &members, &nodes)?;
-    let mut remedies = Vec::new();
-    for ((member, folder), mut node) in members.iter().zip(folders).zip(nodes) {
-        // A node needs some seconds to miss the votes of a validator that has diverged.
-        if has_diverged && node.absence.absent_validators == Some(Vec::new()) {
-            node.absence = Absence::default();
-        }
-        remedies.extend(check_node(member, folder, node, &causes, &mut checks));
+    let uncertified = strict.check(uncertified_roots(context, &status.nodes));
+    let causes = Causes::find(&Testnet::at(&context.dir), &members, &status)?;
+    for ((member, folder), node) in members.iter().zip(folders).zip(&status.nodes) {
+        checks.extend(check_node(member, folder, node, &causes));
     }
     checks.extend(causes.checks);
-    for other in others.iter().filter(|other| other.verdict.differs()) {
-        checks.push(check_root(&other.name, &other.verdict));
-        remedies.extend(other.remedy());
-    }
+    let differing = status.others.iter().filter(|other| other.verdict.differs());
+    checks.extend(differing.map(|other| check_root(&other.name, &other.verdict)));
     let failed = checks.iter().filter(|check| !check.ok).count();
-    let remedies = remedies::merged(remedies.into_iter());
+    // A node that is merely stopped fails only beside others that are not.
+    let is_at_rest = |node: &NodeStatus| {
+        let all_stopped = status.nodes.iter().all(|node| node.state == State::Stopped);
+        all_stopped && node.problems.is_empty() && !node.verdict.differs()
+    };
+    let mut remedies = status.remedies.clone();
+    remedies.retain(|advice| !status.node(&advice.node).is_some_and(is_at_rest));
     let document =
         json!({"ok": failed == 0 && uncertified.is_ok(), "checks": checks, "remedies": remedies});
     let text = || {
@@ -138,7 +128,8 @@ pub fn run(context: &Context, strict: StrictArgs) -> Result {
             let passed = format!("{} checks", checks.len() - rows.len());
             rows.push(vec!["ok".into(), passed, "--json lists them".into()]);
         }
-        let lines = injected.iter().map(|fault| format!("FAULT  {fault}"));
+        let lines =
+            (status.faults.iter()).map(|fault| format!("FAULT  {}", fault_text(fault, &status)));
         let lines = lines.chain(remedies::lines(&remedies));
         let lines: String = lines.map(|line| format!("\n{}", visible(&line))).collect();
         table(&["STATUS", "CHECK", "RESULT"], &rows) + &lines
@@ -155,7 +146,7 @@ pub fn run(context: &Context, strict: StrictArgs) -> Result {
     };
     context.out.text(&text());
     let mut message = format!("{failed} of {} checks failed", checks.len());
-    if let Some(difference) = difference {
+    if let Some(difference) = text::difference(&status.verdicts()) {
         message = format!("{difference}; {message}");
     }
     Err(Failure::failed("unhealthy", message)
@@ -164,6 +155,34 @@ pub fn run(context: &Context, strict: StrictArgs) -> Result {
             _ => first.help.clone(),
         })
         .with_details(&document))
+}
+
+/// The rows are those of the `members`, whatever the state of `dir` around them.
+fn survey(
+    dir: &Path,
+    chain: Option<ChainId>,
+    members: &[Member],
+    folders: &[FolderChecks],
+) -> NetworkStatus {
+    let known = members.iter().map(|member| match member.dir.path() == dir {
+        true => KnownNode::Own(member.clone()),
+        false => KnownNode::OfTestnet(member.clone()),
+    });
+    // Other checks report a genesis that cannot be read.
+    let certifier = Certifier::of_folder(dir, None).ok().flatten();
+    let survey = Survey {
+        selection: &Selection::only(dir, known.collect()),
+        chain,
+        injected: &Testnet::at(dir).faults().unwrap_or_default(),
+        roots: ComparisonOptions {
+            certifier: certifier.as_ref(),
+            adds_validators: true,
+            ..ComparisonOptions::default()
+        },
+        is_patient: true,
+    };
+    let mut faults = folders.iter().map(FolderChecks::faults);
+    survey.take(|_, _| faults.next().unwrap_or_default())
 }
 
 fn uncertified_roots(context: &Context, nodes: &[NodeStatus]) -> Option<Failure> {
@@ -262,32 +281,28 @@ fn check_folder(member: &Member, chain: Option<ChainId>) -> FolderChecks {
     folder
 }
 
-/// Adds the checks of one node, and returns its remedies.
 fn check_node(
     member: &Member,
     folder: FolderChecks,
-    mut node: NodeStatus,
+    node: &NodeStatus,
     causes: &Causes,
-    checks: &mut Vec<Check>,
-) -> Vec<Advice> {
+) -> Vec<Check> {
     let faults = folder.faults();
-    for (name, checked) in folder.0 {
-        checks.push(Check::of(member, &name, finding(checked)));
-    }
+    let check = |(name, checked): (String, _)| Check::of(member, &name, finding(checked));
+    let mut checks = Vec::from_iter(folder.0.into_iter().map(check));
     checks.push(check_root(&member.name, &node.verdict));
+    // `Causes` has the check of a stopped node's process.
     if node.state == State::Stopped {
-        // A stopped node fails only beside running ones, which `Causes` finds.
-        node.remedies
-            .retain(|_| !faults.is_empty() || node.verdict.differs());
-        return node.remedies;
+        return checks;
     }
+    let mut node = node.clone();
     node.problems
-        .retain(|problem| faults.iter().all(|fault| fault.message != *problem));
+        .retain(|problem| faults.iter().all(|fault| fault.message != problem.message));
     checks.extend(answer_checks(member, &node, causes));
     for (address, found) in peers::check_all(member, &causes.missing_peers) {
         checks.push(Check::of(member, &format!("peer {address}"), found));
     }
-    node.remedies
+    checks
 }
 
 fn check_root(name: &str, verdict: &NodeVerdict) -> Check {
@@ -309,8 +324,8 @@ fn answer_checks(member: &Member, node: &NodeStatus, causes: &Causes) -> Vec<Che
         (None, None) => Err((format!("it is {}", node.state.name()), String::new())),
     };
     let mut checks = vec![Check::of(member, "API", api)];
-    let mut problems: Vec<String> = node.own_problems().cloned().collect();
-    problems.retain(|problem| !causes.explains(&member.name, problem));
+    let problems = node.own_problems().filter(|one| !causes.explains(one));
+    let mut problems = Vec::from_iter(problems.map(ToString::to_string));
     // A diverged node has halted, so all else that it reports is outdated.
     if problems.is_empty() && node.verdict.differs() {
         return checks;

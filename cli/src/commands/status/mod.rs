@@ -77,8 +77,7 @@ pub fn run(context: &Context, args: &StatusArgs) -> Result {
         } else if limit.is_zero() {
             check_health(&status)
         } else {
-            check_health(&status)
-                .and_then(|()| check_new_votes(&poller, &status, begun, is_last_try))
+            check_health(&status).and_then(|()| check_new_votes(&status, begun, is_last_try))
         };
         if checked.is_ok() || is_last_try {
             break (status, checked);
@@ -100,13 +99,8 @@ fn explain(context: &Context, failure: Failure) -> Failure {
     NodePlace::of(&dir).explain_by_folder(&context.folder_name(), failure)
 }
 
-fn check_new_votes(
-    poller: &Poller,
-    status: &NetworkStatus,
-    begun: Instant,
-    is_last_try: bool,
-) -> Result {
-    let silent = validators_without_new_vote(poller, status, begun, is_last_try);
+fn check_new_votes(status: &NetworkStatus, begun: Instant, is_last_try: bool) -> Result {
+    let silent = validators_without_new_vote(status, begun, is_last_try);
     if silent.is_empty() {
         return Ok(());
     }
@@ -122,8 +116,8 @@ fn check_health(status: &NetworkStatus) -> Result {
     check_answers(status)?;
     check_roots(status)?;
     let trouble = |node: &NodeStatus| {
-        let reported = node.alarm.iter().chain(node.own_problems()).next();
-        let reported = reported.map(|_| "reports a problem".to_owned());
+        let reports = node.alarm.is_some() || node.own_problems().next().is_some();
+        let reported = reports.then(|| "reports a problem".to_owned());
         let stands_still = node.stands_still_seconds;
         let stands_still = stands_still.map(|seconds| format!("has had no block for {seconds} s"));
         let is_silent = node.validator && !node.voting;
@@ -153,7 +147,7 @@ fn check_roots(status: &NetworkStatus) -> Result {
             false => details,
         }));
     }
-    if let Some(fault) = &status.certificate_fault {
+    if let Some(fault) = &status.comparison.certificate_fault {
         return Err(Failure::new(Exit::Disagreement, "not_compared", fault.clone()).help(details));
     }
     match status.nodes.iter().find_map(NodeStatus::open_dispute) {
@@ -179,13 +173,8 @@ fn check_ready(status: &NetworkStatus) -> Result {
 fn check_answers(status: &NetworkStatus) -> Result {
     let configured = || status.nodes.iter().filter(|node| !node.is_found);
     if configured().all(|node| node.state != State::Running) {
-        let failures = configured().map(|node| {
-            let message = format!("{} is {}", node.name, node.state.name());
-            let unknown = || Failure::unreachable(message);
-            node.failure.clone().unwrap_or_else(unknown)
-        });
-        let failure = none_answers(&failures.collect::<Vec<_>>());
-        return Err(match view::is_testnet_down(status) {
+        let failure = none_answers(&Vec::from_iter(configured().map(NodeStatus::silence)));
+        return Err(match status.is_testnet_down {
             true => failure.help("start the testnet with `tintype testnet`"),
             false => failure,
         });

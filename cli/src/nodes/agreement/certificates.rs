@@ -67,6 +67,10 @@ impl Certifier {
         })
     }
 
+    pub fn is_in_genesis(&self, validator: &str) -> bool {
+        self.genesis_names.values().any(|name| name == validator)
+    }
+
     pub(super) fn applies_to(&self, chain: ChainId) -> bool {
         self.chain.is_none_or(|own| own == chain)
     }

@@ -1,16 +1,16 @@
-//! Compares the state roots of nodes, for `verify roots`, `status` and `doctor`.
+//! Compares the state roots of nodes, for the survey in [`super::status`].
 //!
-//! `survey` gathers the evidence, `verdict` judges it, and `text` words the result.
+//! `evidence` asks the nodes, `verdict` judges it, and `text` words the result.
 //!
 //! # Trust
 //! A node's API speaks only for that node. Certificates are verified from the genesis or a trusted
 //! block, and name the validators. Attestations are verified with the validators' keys, so the
 //! node that passes them on can withhold one, but cannot forge it.
 
+mod asked_node;
 mod certificates;
+mod evidence;
 mod hidden;
-mod survey;
-mod surveyed;
 #[cfg(test)]
 mod tests;
 pub mod text;
@@ -29,6 +29,7 @@ use ledger::{
     light::LightBlock,
     text::secrets::without_passwords,
     units::{Height, TimestampMs},
+    validators::ValidatorSet,
 };
 use serde::Serialize;
 use std::time::Duration;
@@ -81,7 +82,8 @@ pub struct ComparisonOptions<'a> {
     pub certifier: Option<&'a Certifier>,
     /// Compare at this height only.
     pub height: Option<Height>,
-    /// Whether a node that agrees is shown at the common height, and not at its newest.
+    /// Whether a node that agrees is shown at the common height, and not at its newest. Nodes that
+    /// still sync then hold that height back.
     pub prefers_common_height: bool,
     /// Whether to add the validators that are not among the nodes.
     pub adds_validators: bool,
@@ -143,7 +145,7 @@ pub struct JudgedNode {
     pub is_linked: bool,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct RootComparison {
     /// Whether a selected node or a validator differs.
     pub differs: bool,
@@ -154,6 +156,8 @@ pub struct RootComparison {
     /// The given nodes in their order, and then the `added` validators.
     pub nodes: Vec<JudgedNode>,
     pub added: Vec<ListedNode>,
+    /// Those of the newest certified block.
+    pub validators: Option<ValidatorSet>,
     /// The number of validators that have no verdict, or an unknown one. `None` without a certified
     /// block, which would name them.
     pub validators_not_checked: Option<usize>,
@@ -164,5 +168,5 @@ pub struct RootComparison {
 }
 
 pub fn compare(nodes: Vec<NodeToCompare>, options: ComparisonOptions<'_>) -> RootComparison {
-    survey::Survey::new(nodes, options).run()
+    evidence::EvidenceSearch::new(nodes, options).run()
 }

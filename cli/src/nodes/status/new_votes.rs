@@ -3,7 +3,7 @@
 //! Nodes report an absent validator only after about ten seconds. Until then, one that has just
 //! crashed looks like one whose API is behind a firewall.
 
-use super::{NetworkStatus, Poller};
+use super::NetworkStatus;
 use crate::nodes::REMOTE_TIMEOUT;
 use client::api::{ListedNode, Nodes, paths};
 use std::time::{Duration, Instant};
@@ -16,7 +16,6 @@ const ABSENCE_NOTICED: Duration = Duration::from_secs(15);
 
 /// The names of the validators that have neither answered, nor voted since `begun`.
 pub fn validators_without_new_vote(
-    poller: &Poller,
     status: &NetworkStatus,
     begun: Instant,
     is_last_try: bool,
@@ -26,7 +25,8 @@ pub fn validators_without_new_vote(
         .iter()
         .filter(|node| node.spaces.is_empty())
         .min_by_key(|node| !node.voting);
-    let Some((witness, client)) = witness.and_then(|node| Some((node, poller.client_of(node)?)))
+    let Some((witness, client)) =
+        witness.and_then(|node| Some((node, &node.answer.as_ref()?.client)))
     else {
         return Vec::new();
     };

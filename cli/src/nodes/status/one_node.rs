@@ -8,25 +8,32 @@ use crate::{
         other_chain_text,
         remedies::{Advice, NodePlace},
     },
-    testnet::create::now,
+    testnet::{
+        Member,
+        create::now,
+        process::{ProcessState, process_state},
+    },
 };
 use client::{
     Client,
-    api::{self, Absence, Origin, Remedy, SyncProgress},
+    api::{self, Absence, Origin, Problem, ProblemKind, RemedyKind, SyncProgress},
     is_node_address,
 };
 use ledger::{
-    hash::{BlockHash, ChainId, StateRoot},
+    hash::{Address, BlockHash, ChainId, StateRoot},
     keys::PublicKey,
     text::secrets::without_passwords,
     units::{Height, Round},
 };
 use node::{
     diagnosis::{AnswerFacts, FOR_STALLED_CHAIN, Facts, FolderFault, NodeFacts, diagnose},
-    runtime::{ANOTHER_ROOT, ClockOffset},
+    directory::SavedDirectory,
+    platform::Process,
+    runtime::ClockOffset,
 };
 use serde::{Serialize, Serializer};
-use std::{path::Path, time::Duration};
+use serde_json::json;
+use std::{collections::BTreeSet, path::Path, time::Duration};
 
 /// More than a node has kinds of problems.
 const REMEDIES_MAX: usize = 32;
@@ -62,7 +69,7 @@ impl State {
 }
 
 /// Unlike the API's `Status`, it also describes nodes that do not answer. Scripts rely on its JSON.
-#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+#[derive(Clone, Debug, Default, Serialize)]
 pub struct NodeStatus {
     pub name: String,
     pub pid: Option<u32>,
@@ -102,8 +109,9 @@ pub struct NodeStatus {
     pub disputed: Option<Height>,
     /// Seconds since the last block, if that is longer than an idle chain ever pauses.
     pub stands_still_seconds: Option<u64>,
-    /// Problems that keep the node from working properly, one sentence each.
-    pub problems: Vec<String>,
+    /// JSON has them as the API does, under `problems` and `problem_details`.
+    #[serde(flatten, serialize_with = "problem_fields")]
+    pub problems: Vec<Problem>,
     /// What to do about them, or about a node that does not answer.
     pub remedies: Vec<Advice>,
     /// What is worth knowing although nothing is wrong, such as a saturated link.
@@ -121,17 +129,25 @@ pub struct NodeStatus {
     /// Whether its state root is part of the agreement.
     pub compared: bool,
     pub verdict: NodeVerdict,
-    /// The `problems` that only repeat the verdict on some node.
+    /// The `problems` that only report what another row, a verdict or an injected fault says.
     #[serde(skip)]
-    pub echoes: Vec<String>,
+    pub echoes: Vec<Problem>,
     #[serde(flatten)]
     pub absence: Absence,
     /// The key with which it votes, if it is a validator.
     #[serde(skip)]
     pub public_key: Option<PublicKey>,
-    /// The node's own diagnosis, until [`Self::diagnose`] has used it.
     #[serde(skip)]
-    pub(in crate::nodes) answer: AnswerFacts,
+    pub(in crate::nodes) answer: Option<AnsweringNode>,
+    /// Describes how its clock differs from that of this machine.
+    #[serde(skip)]
+    pub(in crate::nodes) wrong_clock: Option<String>,
+    /// The name of its sentry in a testnet.
+    #[serde(skip)]
+    pub sentry: Option<String>,
+    /// Whether the folder's node gets none of its votes, and has no connection to it.
+    #[serde(skip)]
+    pub is_missing: bool,
     /// Whether the folder's node has found it, and nobody has named it.
     #[serde(skip)]
     pub is_found: bool,
@@ -148,6 +164,11 @@ fn error_document<S: Serializer>(
     error.serialize(serializer)
 }
 
+fn problem_fields<S: Serializer>(problems: &[Problem], serializer: S) -> Result<S::Ok, S::Error> {
+    let messages = Vec::from_iter(problems.iter().map(|problem| &problem.message));
+    json!({"problems": messages, "problem_details": problems}).serialize(serializer)
+}
+
 impl NodeStatus {
     /// A node of which only the state is known.
     pub(in crate::nodes) fn without_details(name: &str, state: State, validator: bool) -> Self {
@@ -159,11 +180,57 @@ impl NodeStatus {
         }
     }
 
+    /// What is known without a request, and the client for one unless the node cannot answer.
+    pub(super) fn before_request(known: &KnownNode, validator: bool) -> (Self, Option<Client>) {
+        let name = without_passwords(known.name());
+        let mut node = Self::without_details(&name, State::Unreachable, validator);
+        node.is_missing = known.found().is_some_and(|found| found.listed.missing);
+        if let Some(member) = known.member() {
+            node.read_process(member);
+        }
+        let client = match known.client() {
+            Ok(client) => client,
+            Err(stopped) => {
+                let is_known = node.state == State::Stopped || known.found().is_some();
+                node.failure = is_known.then_some(stopped);
+                return (node, None);
+            }
+        };
+        let url = known.member().and_then(tls_url);
+        node.http = Some(without_passwords(url.as_deref().unwrap_or(client.url())));
+        let client = (!node.is_halted()).then_some(client);
+        (node, client)
+    }
+
+    fn read_process(&mut self, member: &Member) {
+        self.state = match process_state(member) {
+            ProcessState::Stopped => State::Stopped,
+            ProcessState::Paused => State::Paused,
+            ProcessState::Running => State::Unreachable,
+        };
+        let process = member.dir.process();
+        self.pid = process
+            .filter(|one| *one != Process::HIDDEN)
+            .map(|one| one.pid);
+        self.p2p = member.dir.running().map(|info| info.p2p);
+        if self.p2p.is_some()
+            && !member.dir.runs_in_other_container()
+            && let Some(path) = member.dir.started_elsewhere()
+        {
+            let problem = format!(
+                "its folder was moved from {} while it ran, so it cannot create files: stop it \
+                 and start it again",
+                path.display()
+            );
+            self.problems
+                .push(Problem::new(ProblemKind::Folder, problem));
+        }
+    }
+
     /// A node that is still syncing, or syncs only spaces, must not hold the common height back.
     pub(super) fn to_compare(
         &self,
         known: &KnownNode,
-        answer: Option<AnsweringNode>,
         dir: &Path,
         chain: Option<ChainId>,
     ) -> NodeToCompare {
@@ -172,7 +239,7 @@ impl NodeStatus {
             return known.silent(dir, why, Skipped);
         }
         let caught_up = self.ready || self.sync.is_none() || self.alarm.is_some();
-        match (answer, self.state, &self.failure) {
+        match (self.answer.clone(), self.state, &self.failure) {
             (Some(answer), ..) if caught_up && self.spaces.is_empty() => {
                 NodeToCompare::answering(answer, Selected)
             }
@@ -187,11 +254,37 @@ impl NodeStatus {
     pub(super) fn set_verdict(&mut self, judged: &JudgedNode) {
         self.compared = judged.node.role == ComparisonRole::Selected && judged.root.is_ok();
         self.verdict = judged.verdict.clone();
-        self.answer.has_diverged |= self.verdict.has_diverged();
         self.public_key = self.public_key.or(judged.node.key);
     }
 
-    pub fn own_problems(&self) -> impl Iterator<Item = &String> {
+    pub fn address(&self) -> Option<Address> {
+        self.public_key.map(|key| key.address())
+    }
+
+    /// Whether it is stopped or paused.
+    pub const fn is_halted(&self) -> bool {
+        matches!(self.state, State::Stopped | State::Paused)
+    }
+
+    /// Whether it does not answer, and has no process on this machine.
+    pub fn is_silent_remote(&self) -> bool {
+        self.state == State::Unreachable && self.pid.is_none()
+    }
+
+    /// The error for a node that has not answered.
+    pub fn silence(&self) -> Failure {
+        let by_state = || Failure::unreachable(format!("{} is {}", self.name, self.state.name()));
+        self.failure.clone().unwrap_or_else(by_state)
+    }
+
+    /// The other validators that it calls absent.
+    pub(super) fn misses(&self) -> BTreeSet<Address> {
+        let absent = self.absence.absent_validators.iter().flatten();
+        let others = absent.filter(|one| Some(one.public_key) != self.public_key);
+        others.map(|one| one.address).collect()
+    }
+
+    pub fn own_problems(&self) -> impl Iterator<Item = &Problem> {
         self.problems
             .iter()
             .filter(|problem| !self.echoes.contains(problem))
@@ -205,14 +298,27 @@ impl NodeStatus {
 
     /// The height of a state root that still differs. A node keeps `disputed` for longer.
     pub fn open_dispute(&self) -> Option<Height> {
-        let differs = self.problems.iter().any(|text| text.contains(ANOTHER_ROOT));
+        let differs = self.advises(RemedyKind::FindDiverged);
         self.disputed.filter(|_| differs || self.alarm.is_some())
     }
 
-    /// Whether the node advises something that is right only if no quorum commits blocks.
+    /// Whether the node advises something that is right only if no quorum commits blocks. A wiped
+    /// validator that follows the chain knows of those blocks.
     pub(super) fn assumes_stall(&self) -> bool {
-        let is_for_stall = |remedy: &Remedy| FOR_STALLED_CHAIN.contains(&remedy.kind);
-        self.answer.remedies.iter().any(is_for_stall)
+        let only_follows = self.ready && self.validator && !self.voting;
+        !only_follows && FOR_STALLED_CHAIN.iter().any(|kind| self.advises(*kind))
+    }
+
+    /// Whether the node itself has named this remedy.
+    fn advises(&self, kind: RemedyKind) -> bool {
+        (self.answer.as_ref()).is_some_and(|answer| answer.status.advises(kind))
+    }
+
+    /// Whether it is ahead of `other`, and has committed a block recently.
+    pub(super) fn has_passed(&self, other: &Self) -> bool {
+        // A node that follows only some spaces is ready even if the chain has halted.
+        let gets_blocks = self.ready && self.spaces.is_empty();
+        gets_blocks && self.chain_id == other.chain_id && self.height > other.height
     }
 
     /// Sets the problems and remedies, from the node's answer and these further facts.
@@ -239,11 +345,19 @@ impl NodeStatus {
         let diagnosis = diagnose(&Facts {
             folder,
             has_launcher: matches!(place, NodePlace::Testnet(..)),
-            node: match self.state {
-                State::Stopped => NodeFacts::Stopped,
-                State::Paused => NodeFacts::Paused,
-                State::Unreachable => NodeFacts::Unreachable,
-                State::Running => NodeFacts::Answered(std::mem::take(&mut self.answer)),
+            node: match (&self.answer, self.state) {
+                (Some(AnsweringNode { status, .. }), _) => NodeFacts::Answered(AnswerFacts {
+                    problems: status.typed_problems(),
+                    remedies: status.remedies.clone(),
+                    wrong_clock: self.wrong_clock.clone(),
+                    has_diverged: status.alarm.is_some() || self.verdict.has_diverged(),
+                    is_syncing: status.sync.is_some(),
+                    is_stalled: status.stands_still_seconds.is_some(),
+                    is_starting: !status.ready || status.validator && !status.voting,
+                }),
+                (None, State::Stopped) => NodeFacts::Stopped,
+                (None, State::Paused) => NodeFacts::Paused,
+                (None, _) => NodeFacts::Unreachable,
             },
             injected: self.faults.clone().unwrap_or_default(),
             quorum_commits,
@@ -262,12 +376,7 @@ impl NodeStatus {
     }
 
     /// Requests the status, and compares the node's clock with this machine's.
-    pub(super) fn ask(
-        &mut self,
-        known: &KnownNode,
-        client: &Client,
-        limit: Duration,
-    ) -> Option<AnsweringNode> {
+    pub(super) fn ask(&mut self, known: &KnownNode, client: &Client, limit: Duration) {
         let asked = now();
         let status = match known.status(client, limit) {
             Ok(status) => status,
@@ -281,7 +390,7 @@ impl NodeStatus {
                     failure.help = "run this command there, as with `docker compose exec`".into();
                 }
                 self.failure = Some(failure);
-                return None;
+                return;
             }
         };
         let measure = |clock| ClockOffset::measure(clock, asked, now());
@@ -290,21 +399,14 @@ impl NodeStatus {
             .and_then(measure)
             .filter(|offset| offset.is_too_large());
         let own_clock = "that of the machine that runs this command";
-        self.answer = AnswerFacts {
-            problems: status.problems.clone(),
-            remedies: status.remedies.clone(),
-            wrong_clock: offset.map(|offset| offset.problem("its clock", own_clock)),
-            has_diverged: status.alarm.is_some(),
-            is_syncing: status.sync.is_some(),
-            is_stalled: status.stands_still_seconds.is_some(),
-            is_starting: !status.ready || status.validator && !status.voting,
-        };
+        self.wrong_clock = offset.map(|offset| offset.problem("its clock", own_clock));
         self.fill(status.clone());
-        Some(AnsweringNode {
-            client: client.clone(),
+        let client = client.clone();
+        self.answer = Some(AnsweringNode {
+            client,
             limit,
             status,
-        })
+        });
     }
 
     fn fill(&mut self, status: api::Status) {
@@ -346,26 +448,17 @@ impl NodeStatus {
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_stopped_node_has_null_fields_in_json() {
-        let node = NodeStatus::without_details("node0", State::Stopped, true);
-        let json = serde_json::to_value(node).unwrap();
-        assert_eq!(json["state"], "stopped");
-        for field in [
-            "pid",
-            "http",
-            "p2p",
-            "height",
-            "block_hash",
-            "state_root",
-            "snapshot",
-            "sync",
-        ] {
-            assert!(json[field].is_null(), "{field} of {json}");
-        }
+/// The URL for other hosts, if they must use TLS. Only the node's own host may use plain HTTP.
+fn tls_url(member: &Member) -> Option<String> {
+    let http = member.dir.config().ok()?.http;
+    if http.tls_certificate.is_none() || http.address.ip().is_loopback() {
+        return None;
     }
+    // The announced URL has a host that the certificate lists.
+    let announced = SavedDirectory::read(&member.dir).and_then(|saved| {
+        let mut nodes = saved.nodes.into_iter();
+        nodes.find(|node| node.node_key == saved.node_key)?.http
+    });
+    let bound = member.dir.running()?.http.replacen("http:", "https:", 1);
+    Some(http.advertise.or(announced).unwrap_or(bound))
 }

@@ -10,6 +10,7 @@ use crate::{
     output::{Output, table::wrap},
 };
 use rustix::termios::{self, LocalModes};
+use serde_json::json;
 use std::time::{Duration, Instant};
 
 const REFRESH_INTERVAL: Duration = Duration::from_millis(500);
@@ -55,7 +56,7 @@ pub fn watch(
             out.redraw(above, &lines.join("\n"));
             drawn = lines;
         } else if out.is_json() {
-            if last.as_ref() != Some(&status) {
+            if json!(last) != json!(status) {
                 out.document(&status);
             }
         } else if last

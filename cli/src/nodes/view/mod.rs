@@ -4,20 +4,16 @@ mod live;
 mod notes;
 
 pub use live::{watch, watch_until_closed};
-pub use notes::{fault_text, has_diverged_validator, tolerance_verdict};
+pub use notes::{fault_text, tolerance_verdict};
 
 use super::{
     agreement::text,
-    others,
-    remedies::{self, Advice},
+    others, remedies,
     status::{NetworkStatus, NodeStatus, State},
 };
-use crate::{
-    output::{
-        Output,
-        table::{grouped, or_dash, short, table, visible},
-    },
-    testnet::Testnet,
+use crate::output::{
+    Output,
+    table::{grouped, or_dash, short, table, visible},
 };
 use ledger::{hash::StateRoot, units::Height};
 use std::path::Path;
@@ -86,8 +82,8 @@ fn parts_within(status: &NetworkStatus, columns: usize) -> ViewParts {
     let verdicts = status.verdicts();
     let mut headline = Vec::new();
     let mut notes = Vec::new();
-    let summary = text::headline(&verdicts, status.has_trust);
-    let is_uncertified = !status.has_trust && status.agreement.is_some();
+    let summary = text::headline(&verdicts, status.comparison.has_trust);
+    let is_uncertified = !status.comparison.has_trust && status.agreement.is_some();
     if is_uncertified || verdicts.iter().any(|(_, verdict)| verdict.differs()) {
         headline.push(summary);
     } else if let Some(oldest) = text::oldest_evidence(&verdicts) {
@@ -109,21 +105,9 @@ fn parts_within(status: &NetworkStatus, columns: usize) -> ViewParts {
     }
 }
 
-/// Whether all nodes of a testnet are stopped, and have no other problem.
-pub(crate) fn is_testnet_down(status: &NetworkStatus) -> bool {
-    let starts_testnet_node = |advice: &Advice| {
-        let command = advice.command.as_deref().unwrap_or_default();
-        command.starts_with("tintype testnet start ")
-    };
-    let dir = Path::new(&status.dir);
-    status.remedies.len() > 1
-        && status.remedies.iter().all(starts_testnet_node)
-        && (Testnet::at(dir).members()).is_ok_and(|all| all.len() == status.remedies.len())
-}
-
 /// One command starts a testnet that is down.
 fn remedy_lines(status: &NetworkStatus) -> Vec<String> {
-    if !is_testnet_down(status) {
+    if !status.is_testnet_down {
         return remedies::lines(&status.remedies);
     }
     let dir = remedies::quoted_path(Path::new(&status.dir));

@@ -4,8 +4,7 @@
 use crate::{
     nodes::{
         agreement::text,
-        others::OtherNode,
-        status::{NetworkStatus, NodeStatus, State, partition_effect},
+        status::{NetworkStatus, NodeStatus, State},
     },
     output::table::{counted, grouped},
     testnet::describe_fault,
@@ -23,23 +22,23 @@ pub(super) fn below_table(status: &NetworkStatus) -> Vec<String> {
     let mut lines = Vec::from_iter(causes.map(|(names, cause)| format!("ALARM  {names}: {cause}")));
     lines.extend(
         status
+            .comparison
             .certificate_fault
             .iter()
             .map(|fault| format!("ALARM  {fault}")),
     );
     let faults = status.faults.iter();
-    lines.extend(faults.map(|fault| format!("FAULT  {}", fault_text(fault, &status.nodes))));
+    lines.extend(faults.map(|fault| format!("FAULT  {}", fault_text(fault, status))));
     let mut add = |kind: &str, texts: &dyn Fn(&NodeStatus) -> Vec<String>| {
         let grouped = by_text(status, texts).into_iter();
         lines.extend(grouped.map(|(names, text)| format!("{kind}  {names}: {text}")));
     };
     add("PROBLEM", &|node| {
         // The table says all that is known of a node on this machine.
-        let is_remote = node.state == State::Unreachable && node.pid.is_none();
-        let failure = node.failure.iter().filter(|_| is_remote);
+        let failure = node.failure.iter().filter(|_| node.is_silent_remote());
         (failure.map(ToString::to_string))
             .chain(node.other_chain_text(status.chain_id))
-            .chain(node.own_problems().cloned())
+            .chain(node.own_problems().map(ToString::to_string))
             .collect()
     });
     add("NOTICE", &|node| {
@@ -60,7 +59,7 @@ pub(super) fn below_table(status: &NetworkStatus) -> Vec<String> {
             .chain(node.notices.clone())
             .collect()
     });
-    if status.nodes.iter().any(|node| node.state == State::Running) {
+    if status.running().next().is_some() {
         lines.push(format!("fault tolerance: {}", tolerance_text(status)));
         lines.extend(
             status
@@ -81,9 +80,12 @@ pub(super) fn below_table(status: &NetworkStatus) -> Vec<String> {
 }
 
 /// A fault with all nodes that it concerns, and for a partition also its effect.
-pub fn fault_text(fault: &TestnetFault, nodes: &[NodeStatus]) -> String {
-    let text = describe_fault(fault, nodes.iter().map(|node| node.name.as_str()));
-    match partition_effect(nodes).filter(|_| matches!(fault, TestnetFault::Partition(_))) {
+pub fn fault_text(fault: &TestnetFault, status: &NetworkStatus) -> String {
+    let text = describe_fault(fault, status.nodes.iter().map(|node| node.name.as_str()));
+    match status
+        .partition_effect()
+        .filter(|_| matches!(fault, TestnetFault::Partition(_)))
+    {
         Some(effect) => format!("{text}; {effect}"),
         None => text,
     }
@@ -99,37 +101,33 @@ fn by_text(
 }
 
 fn tolerance_text(status: &NetworkStatus) -> String {
-    // The nodes need some seconds to miss the votes of a node that is cut off or has diverged.
-    let is_partitioned = status
-        .faults
-        .iter()
-        .any(|fault| matches!(fault, TestnetFault::Partition(_)));
-    let has_diverged = has_diverged_validator(&status.nodes, &status.others);
-    let mut running = status
-        .nodes
-        .iter()
-        .filter(|node| node.state == State::Running);
-    let verdict = tolerance_verdict(&status.absence, running.all(|node| !node.validator));
+    let verdict = tolerance_verdict(
+        &status.absence,
+        status.running().all(|node| !node.validator),
+    );
+    let unnoticed = Vec::from_iter(status.unnoticed.iter().map(String::as_str));
     let Some(figure) = &status.absence.fault_tolerance else {
         let is_new = |node: &NodeStatus| node.height.is_none_or(|height| height.0 <= 1);
-        return match status.nodes.iter().all(is_new)
-            && status.nodes.iter().any(|node| node.validator)
-        {
-            true => "waiting for the first votes".into(),
-            false => verdict,
+        if status.nodes.iter().all(is_new) && status.nodes.iter().any(|node| node.validator) {
+            return "waiting for the first votes".into();
+        }
+        return if unnoticed.is_empty() {
+            verdict
+        } else {
+            "unknown".into()
         };
     };
-    if (is_partitioned || has_diverged) && figure.absent_power.0 == 0 {
+    // The nodes need some seconds to miss the votes of a node that is cut off.
+    let has_noticed = status.absence.absent_validators.iter().flatten().count() > 0;
+    if status.is_partitioned() && !has_noticed {
         return "unknown".into();
     }
     let (absent, total) = (figure.absent_power, figure.total_power);
-    let name = status.reported_by.as_deref().unwrap_or_default();
-    format!("{verdict} (power {absent} of {total} is absent, says {name})")
-}
-
-pub fn has_diverged_validator(nodes: &[NodeStatus], others: &[OtherNode]) -> bool {
-    (nodes.iter()).any(|node| node.validator && node.verdict.has_diverged())
-        || (others.iter()).any(|node| node.validator && node.verdict.has_diverged())
+    let source = match &unnoticed[..] {
+        [] => format!("says {}", status.reported_by.as_deref().unwrap_or_default()),
+        names => format!("counting {}", text::names(names)),
+    };
+    format!("{verdict} (power {absent} of {total} is absent, {source})")
 }
 
 /// What may still fail, or else whom to ask. `is_follower` says that no validator was asked.

@@ -2,10 +2,13 @@
 
 use super::*;
 use crate::nodes::{
-    agreement::{ComparedRoot, NodeVerdict, RootReference, RootSource, RootVerdict},
+    agreement::{
+        ComparedRoot, NodeVerdict, RootComparison, RootReference, RootSource, RootVerdict,
+    },
     remedies::NodePlace,
     status::{Agreement, SnapshotHead},
 };
+use client::api::{Problem, ProblemKind};
 use ledger::{
     hash::{ChainId, StateRoot},
     units::Height,
@@ -13,6 +16,10 @@ use ledger::{
 
 fn render(status: &NetworkStatus) -> String {
     render_within(status, usize::MAX)
+}
+
+fn problems(message: &str) -> Vec<Problem> {
+    vec![Problem::new(ProblemKind::Unknown, message)]
 }
 
 fn compared(root: StateRoot) -> ComparedRoot {
@@ -42,13 +49,11 @@ fn status() -> NetworkStatus {
         ..NodeStatus::without_details(&format!("node{index}"), State::Running, validator)
     };
     NetworkStatus {
-        has_trust: true,
-        faults: Vec::new(),
+        comparison: RootComparison {
+            has_trust: true,
+            ..RootComparison::default()
+        },
         chain_id: Some(ChainId([1; 32])),
-        absence: client::api::Absence::default(),
-        reported_by: None,
-        remedies: Vec::new(),
-        others: Vec::new(),
         dir: "testnet".into(),
         agreement: Some(Agreement {
             height,
@@ -57,8 +62,8 @@ fn status() -> NetworkStatus {
             nodes: 2,
             certified: true,
         }),
-        certificate_fault: None,
         nodes: vec![node(0, true), node(1, false)],
+        ..NetworkStatus::default()
     }
 }
 
@@ -82,7 +87,7 @@ fn the_narrow_table_fits_80_columns_with_all_values() {
 #[test]
 fn problems_are_printed_below_the_table() {
     let mut status = status();
-    status.nodes[1].problems = vec!["its votes do not count".into()];
+    status.nodes[1].problems = problems("its votes do not count");
     for text in [render(&status), render_within(&status, 79)] {
         assert!(
             text.contains("\nPROBLEM  node1: its votes do not count\n"),
@@ -119,7 +124,7 @@ fn absence_is_shown_as_the_node_reports_it() {
     }))
     .unwrap();
     for node in &mut status.nodes {
-        node.problems = vec!["validator bern is absent".into()];
+        node.problems = problems("validator bern is absent");
     }
     let text = render(&status);
     let expected = "PROBLEM  node0, node1: validator bern is absent\n\
@@ -194,7 +199,7 @@ fn the_live_view_fits_every_window() {
     let mut status = status();
     status.nodes = vec![status.nodes[0].clone(); 30];
     let problem = format!("cannot write to /{}: the disk is full", "x".repeat(90));
-    status.nodes[29].problems = vec![problem];
+    status.nodes[29].problems = problems(&problem);
     for columns in [19, 39, 60, 79, 200] {
         for rows in [1, 2, 9, 23, 60] {
             let lines = live::screen(&status, "Press Ctrl-C to stop all nodes", columns, rows);
@@ -213,7 +218,7 @@ fn one_diverged_node_of_a_hundred_keeps_its_cause_and_remedy_at_80_by_24() {
     let mut status = status();
     let numbered = |number| NodeStatus {
         name: format!("node{number}"),
-        problems: vec![format!("problem {}", number % 30)],
+        problems: problems(&format!("problem {}", number % 30)),
         ..status.nodes[0].clone()
     };
     status.nodes = (0..100).map(numbered).collect();

@@ -61,8 +61,8 @@ impl fmt::Display for NotVoting {
             } => write!(
                 f,
                 "its write-ahead log is missing, so it must first learn how far the others are. Validators with a power of {power_present} have \
-                 proven their heights, and {power_needed} is needed. Start the missing validators. If that is impossible, \
-                 `tintype status` says when `--vote-from` is safe"
+                 proven their heights, and {power_needed} is needed. Only its direct peers can do that, and a sentry cannot \
+                 vouch for others"
             ),
             Self::Until(height) => write!(
                 f,

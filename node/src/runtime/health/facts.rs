@@ -9,7 +9,7 @@ use crate::{
     replica::Alarm,
     runtime::services::Services,
 };
-use api_types::{RemedyValidator, TestnetFault};
+use api_types::{Problem, ProblemKind, RemedyValidator, TestnetFault};
 use ledger::validators::Validator;
 
 impl Health<'_> {
@@ -70,7 +70,7 @@ impl Health<'_> {
                 .absence
                 .alarms()
                 .iter()
-                .map(Alarm::to_string)
+                .filter_map(absence_problem)
                 .collect(),
             lacks_state: !replica.is_running() && services.past.is_none(),
             lacks_own_blocks: diagnostics.lost_up_to > Some(self.tip.height),
@@ -167,4 +167,14 @@ impl Health<'_> {
         };
         self.tip.next_validators.iter().map(named).collect()
     }
+}
+
+fn absence_problem(alarm: &Alarm) -> Option<Problem> {
+    let Alarm::ValidatorAbsent {
+        validator, height, ..
+    } = alarm
+    else {
+        return None;
+    };
+    Some(Problem::new(ProblemKind::ValidatorAbsent, alarm.to_string()).about(*validator, *height))
 }

@@ -28,6 +28,7 @@ use crate::{
     replica::{Alarm, WaitingFor},
     tasks,
 };
+use api_types::{Problem, ProblemKind};
 use ledger::{hash::Address, keys::PublicKey, units::Height};
 use std::{
     convert::Infallible,
@@ -40,9 +41,6 @@ const CHECK_EVERY: Duration = Duration::from_millis(500);
 const RETRY_EVERY: Duration = Duration::from_secs(10);
 /// A validator that does not vote for this long needs help. One that was wiped usually votes again after a few seconds.
 const NOT_VOTING_MIN: Duration = Duration::from_secs(10);
-
-/// The words by which `tintype status` knows that state roots still differ.
-pub const ANOTHER_ROOT: &str = "has signed another state root";
 
 /// Checks the node's health until the task is aborted.
 pub async fn watch(services: &Services) -> Infallible {
@@ -235,13 +233,14 @@ impl<'a> Health<'a> {
         self.services.evidence.problems(Some(own), name)
     }
 
-    fn differing_roots(&self) -> Vec<String> {
+    fn differing_roots(&self) -> Vec<Problem> {
         let mut differing = self.services.chain.differing_validators();
         // A node that has diverged differs from all, and would blame healthy validators.
         differing.retain(|_| self.services.alarms.diverged().is_none());
         let problem = |(key, height): (PublicKey, Height)| {
             let name = self.services.alarms.label_of(&key.address());
-            format!("validator {name} {ANOTHER_ROOT} at height {height}")
+            let text = format!("validator {name} has signed another state root at height {height}");
+            Problem::new(ProblemKind::RootDiffers, text).about(key.address(), height)
         };
         differing.into_iter().map(problem).collect()
     }

@@ -159,6 +159,11 @@ fn waiting(node: &Node) -> WaitingFor {
     }
 }
 
+fn messages(health: &Health<'_>) -> String {
+    let problems = health.diagnosis().problems.into_iter();
+    problems.map(|problem| problem.message).collect()
+}
+
 /// The chain stands still for a moment, and soon after that for good. That is too soon for a second alarm, which must come later.
 #[tokio::test]
 async fn the_alarm_is_raised_as_long_as_the_chain_stands_still() {
@@ -193,7 +198,7 @@ async fn a_validator_whose_votes_do_not_count_reports_it() {
     }
     node.health().check();
     assert_eq!(node.alarms(), ["votes_missing"]);
-    let problems = node.health().diagnosis().problems.concat();
+    let problems = messages(&node.health());
     assert!(
         problems.contains("this validator's votes do not count"),
         "{problems}"
@@ -202,7 +207,7 @@ async fn a_validator_whose_votes_do_not_count_reports_it() {
     // It is only slow if another validator gets its votes.
     assert!(node.services.vote_inclusion.is_in_doubt());
     node.services.vote_inclusion.record_heard();
-    assert_eq!(node.health().diagnosis().problems, [""; 0]);
+    assert_eq!(node.health().diagnosis().problems, []);
 }
 
 #[tokio::test]
@@ -219,11 +224,11 @@ async fn a_wiped_validator_that_cannot_vote_reports_what_it_needs() {
     *lock(&node.services.diagnostics.not_voting_since) = Some(begun);
     node.health().check();
     assert_eq!(node.alarms(), ["not_voting"]);
-    let problems = node.health().diagnosis().problems.concat();
+    let problems = messages(&node.health());
     assert!(problems.contains("3 is needed"), "{problems}");
 
     node.services.replica.set_not_voting(None);
-    assert_eq!(node.health().diagnosis().problems, [""; 0]);
+    assert_eq!(node.health().diagnosis().problems, []);
 }
 
 /// The replica's thread updates this only twice a second. The status must not show it when the height is over.
@@ -235,7 +240,7 @@ async fn a_height_that_is_over_is_not_reported_as_a_problem() {
         ..waiting(&node)
     };
     node.wait_for(Some(over));
-    assert_eq!(node.health().diagnosis().problems, [""; 0]);
+    assert_eq!(node.health().diagnosis().problems, []);
 }
 
 /// Getting a large state can take a minute. That does not mean that blocks are missing.
@@ -262,7 +267,7 @@ async fn a_node_that_gets_no_blocks_reports_it_and_blames_no_validator() {
     let waiting = Some(waiting(&node));
     node.services.chain.age(Duration::from_secs(60));
     node.wait_for(waiting.clone());
-    let problems = node.health().diagnosis().problems.concat();
+    let problems = messages(&node.health());
     assert!(
         problems.contains("waits for prevotes of node"),
         "{problems}"
@@ -271,7 +276,7 @@ async fn a_node_that_gets_no_blocks_reports_it_and_blames_no_validator() {
 
     node.report_later_block(1);
     node.wait_for(waiting);
-    let problems = node.health().diagnosis().problems.concat();
+    let problems = messages(&node.health());
     assert!(problems.contains("no peer sends block 4"), "{problems}");
     assert!(!problems.contains("waits for"), "{problems}");
     assert_eq!(node.alarms(), ["cannot_follow"]);
@@ -289,7 +294,7 @@ async fn a_node_that_was_offline_for_too_long_asks_for_a_trusted_block() {
     let end = catch_up::run(&node.services, &config, stage, stopping).await;
     assert!(matches!(end, Ok(catch_up::SyncEnd::ExecuteBlocks(_))));
     node.wait_for(Some(waiting(&node)));
-    let problems = node.health().diagnosis().problems.concat();
+    let problems = messages(&node.health());
     for words in ["no peer has block 4 any more", "--trust HEIGHT:HASH"] {
         assert!(problems.contains(words), "{problems}");
     }
@@ -311,8 +316,14 @@ async fn a_validator_with_another_root_is_a_problem_until_it_agrees() {
             signature: Signature([0; 64]),
         };
         chain.record_attestation(attestation, &services.alarms);
-        let found = node.health().diagnosis().problems.concat();
-        assert_eq!(found.matches(ANOTHER_ROOT).count(), problems, "{found}");
+        let mut found = node.health().diagnosis().problems;
+        found.retain(|one| one.kind == ProblemKind::RootDiffers);
+        assert_eq!(found.len(), problems, "{found:?}");
+        assert!(
+            found
+                .iter()
+                .all(|one| one.validator == Some(validator.address()))
+        );
     }
 }
 
@@ -338,7 +349,7 @@ async fn a_peers_proof_of_double_signing_is_checked_and_passed_on() {
     assert_eq!(node.alarms(), ["equivocation"]);
     let shown = node.services.evidence.newest();
     assert_eq!(shown, Some(proof));
-    let problems = node.health().diagnosis().problems.concat();
+    let problems = messages(&node.health());
     assert!(problems.contains("two conflicting messages"), "{problems}");
 }
 

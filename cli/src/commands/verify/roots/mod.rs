@@ -10,16 +10,18 @@ use crate::{
     nodes::{
         KnownNode, OTHER_CHAIN_HELP, Selection,
         agreement::{Certifier, ComparisonOptions, NodeVerdict, RootVerdict, UnknownReason, text},
+        chain_of,
         context::Context,
         pinning::pinned_genesis,
         proofs::proof_checker,
-        roots::{Roots, compare_nodes},
+        roots::{self, Roots},
+        status::Survey,
         strictness::{StrictArgs, unchecked},
     },
     output::table::visible,
 };
 use client::paths;
-use ledger::{light::Checkpoint, text::secrets::without_passwords, units::Height};
+use ledger::{hash::ChainId, light::Checkpoint, text::secrets::without_passwords, units::Height};
 use report::report;
 use std::time::Duration;
 use unproven::{ADD_HEADERS, CATCH_UP};
@@ -42,6 +44,7 @@ pub fn run(
         .selection()?
         .bound_to_genesis(context.dir_given && trust.is_none());
     let certifier = certifier(context, &selection, trust)?;
+    let chain = chain_of(&context.dir)?;
     let mut options = ComparisonOptions {
         certifier: certifier.as_ref(),
         height,
@@ -50,14 +53,14 @@ pub fn run(
         ..ComparisonOptions::default()
     };
     let is_alone = |roots: &Roots| has_several(&selection, roots) && roots.distinct() < 2;
-    let mut roots = compare_nodes(&selection, options)?;
+    let mut roots = compare_nodes(&selection, chain, options)?;
     let may_be_early =
         is_strict && roots.agree && roots.has_trust && !unproven::nodes(&roots).is_empty();
     if may_be_early || is_alone(&roots) && roots.nodes.len() > 1 {
         std::thread::sleep(NEW_BLOCK_DELAY);
         // On a busy chain, the attestations of a newer snapshot may be under way by now.
         options.attested_up_to = options.attested_up_to.min(roots.height);
-        roots = compare_nodes(&selection, options)?;
+        roots = compare_nodes(&selection, chain, options)?;
     }
     name_signers(context, &selection, &mut roots);
     let unproven = unproven::failure(context, &roots, height.is_some());
@@ -81,6 +84,25 @@ pub fn run(
     let has_compared = roots.distinct() > 1 || roots.certificate.is_some();
     roots.agree &= failure.exit == Exit::Unreachable && has_compared;
     Err(failure.with_details(&roots))
+}
+
+fn compare_nodes(
+    selection: &Selection,
+    chain: Option<ChainId>,
+    options: ComparisonOptions<'_>,
+) -> Result<Roots> {
+    let survey = Survey {
+        selection,
+        chain,
+        injected: &[],
+        roots: ComparisonOptions {
+            prefers_common_height: true,
+            ..options
+        },
+        is_patient: true,
+    };
+    let status = survey.take(|_, _| Vec::new());
+    roots::of_survey(&status, selection, options.height.is_some())
 }
 
 /// A folder whose remotes did not answer `remote add` has no genesis yet.
@@ -281,7 +303,7 @@ mod tests {
         let mut selection = Selection::of(folder.path(), &[paris.url().to_owned()]).unwrap();
         let all = std::iter::once(&paris).chain(others.iter().copied());
         selection.nodes = all.cloned().map(KnownNode::Remote).collect();
-        let roots = compare_nodes(&selection, ComparisonOptions::default()).unwrap();
+        let roots = compare_nodes(&selection, None, ComparisonOptions::default()).unwrap();
         let is_alone = has_several(&selection, &roots) && roots.distinct() < 2;
         let failure = failure(&selection, &roots, is_alone);
         (report(&roots), failure.map(|f| f.code.into_owned()))

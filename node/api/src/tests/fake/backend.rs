@@ -150,6 +150,7 @@ impl NodeView for FakeNode {
             round: Round(0),
             stands_still_seconds: None,
             problems: Vec::new(),
+            problem_details: Vec::new(),
             votes_included: None,
             ready: inner.sync.is_none(),
             spaces: vec![],

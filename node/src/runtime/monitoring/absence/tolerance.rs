@@ -1,28 +1,11 @@
 //! Computes how much more may fail while blocks go on, and says it in words.
 
 use api_types::{AbsentValidator, FaultTolerance};
-use ledger::{units::Power, validators::ValidatorSet};
+use ledger::validators::ValidatorSet;
 
 pub fn tolerance(set: &ValidatorSet, absent: &[AbsentValidator], source: &str) -> FaultTolerance {
-    let present = set.iter();
-    let present = present.filter(|v| absent.iter().all(|a| a.address != v.address));
-    let mut powers: Vec<u64> = present.map(|validator| validator.power.0).collect();
-    let present_power: u64 = powers.iter().sum();
-    // In the worst case, the strongest fail first.
-    powers.sort();
-    let mut left = present_power;
-    let may_fail = powers.iter().rev().take_while(|power| {
-        left -= **power;
-        set.is_quorum(Power(left))
-    });
-    let quorum = ValidatorSet::quorum_of(set.total());
-    FaultTolerance {
-        total_power: set.total(),
-        absent_power: Power(set.total().0 - present_power),
-        spare_power: present_power.cast_signed() - quorum.0.cast_signed(),
-        spare_validators: may_fail.count() as u64,
-        source: source.into(),
-    }
+    let is_absent = |address: &_| absent.iter().any(|one| one.address == *address);
+    FaultTolerance::of(set, is_absent, source)
 }
 
 /// What the figure means for the chain, as a sentence without its full stop.
@@ -43,7 +26,7 @@ mod tests {
     use super::*;
     use ledger::{
         test_chain::key,
-        units::{Height, TimestampMs},
+        units::{Height, Power, TimestampMs},
         validators::Validator,
     };
 

@@ -1,13 +1,10 @@
-//! Gathers what a node's own answer cannot say: the state of its folder, and whether the chain
-//! continues without it.
+//! Checks the folders of local nodes, less often than a live view polls them.
 
-use super::one_node::{NodeStatus, State};
-use crate::nodes::{KnownNode, ask_all, folder::FolderChecks, known_and_other_nodes};
-use client::api::Status;
-use node::{config::REMOTES_MAX, diagnosis::FolderFault};
+use super::State;
+use crate::nodes::{KnownNode, folder::FolderChecks};
+use node::diagnosis::FolderFault;
 use std::{
     collections::BTreeMap,
-    path::Path,
     time::{Duration, Instant},
 };
 
@@ -59,25 +56,4 @@ impl FolderCache {
         self.0.insert(member.name.clone(), checked);
         checks.faults()
     }
-}
-
-/// The nodes of a folder that a command was not told to ask.
-pub(super) fn ask_further_nodes(dir: &Path, asked: &[KnownNode]) -> Vec<Status> {
-    let (mut nodes, others) = known_and_other_nodes(dir).unwrap_or_default();
-    nodes.extend(others);
-    nodes.retain(|node| !asked.iter().any(|other| other.is_same(node)));
-    nodes.truncate(REMOTES_MAX);
-    let ask = |node: &KnownNode| node.status(&node.client().ok()?, node.timeout()).ok();
-    ask_all(&nodes, ask).into_iter().flatten().collect()
-}
-
-/// Whether one of the other nodes is ahead of `node`, and has committed a block recently.
-pub(super) fn quorum_commits(node: &NodeStatus, polled: &[NodeStatus], further: &[Status]) -> bool {
-    let is_ahead = |chain, height| chain == node.chain_id && height > node.height;
-    // A node that follows only some spaces is ready even if the chain has halted.
-    polled.iter().any(|other| {
-        other.ready && other.spaces.is_empty() && is_ahead(other.chain_id, other.height)
-    }) || further.iter().any(|other| {
-        other.ready && other.spaces.is_empty() && is_ahead(Some(other.chain_id), Some(other.height))
-    })
 }

@@ -9,7 +9,7 @@ pub(super) const NO_STATE: &str = "it has no state yet";
 
 type RootAnswer = Result<StateRoot, String>;
 
-pub(super) struct SurveyedNode {
+pub(super) struct AskedNode {
     pub node: NodeToCompare,
     pub claims: NodeClaims,
     pub same_as: Option<String>,
@@ -19,7 +19,7 @@ pub(super) struct SurveyedNode {
     pub refusals: BTreeMap<Height, String>,
 }
 
-impl SurveyedNode {
+impl AskedNode {
     pub(super) fn new(node: NodeToCompare, earlier: &[Self], only_height: Option<Height>) -> Self {
         let mut claims = NodeClaims::default();
         let mut same_as = None;

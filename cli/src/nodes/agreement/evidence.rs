@@ -8,9 +8,9 @@
 use super::{
     AnsweringNode, ComparisonOptions, ComparisonRole, JudgedNode, NodeToCompare, NodeVerdict,
     RootComparison, SOURCES_MAX,
+    asked_node::{AskedNode, NO_STATE},
     certificates::{Certification, Uncertified},
     hidden,
-    surveyed::{NO_STATE, SurveyedNode},
     verdict::{RootEvidence, RootSource, RootVerdict, UnknownReason},
 };
 use crate::nodes::ask_all;
@@ -24,21 +24,21 @@ use std::{
 /// How many attested heights without a certificate are compared with the nodes that answer.
 const UNCERTIFIED_HEIGHTS_MAX: usize = 4;
 
-pub(super) struct Survey<'a> {
+pub(super) struct EvidenceSearch<'a> {
     options: ComparisonOptions<'a>,
-    nodes: Vec<SurveyedNode>,
+    nodes: Vec<AskedNode>,
     added: Vec<ListedNode>,
     blocks: BTreeMap<Height, Certification>,
 }
 
-impl<'a> Survey<'a> {
+impl<'a> EvidenceSearch<'a> {
     pub fn new(given: Vec<NodeToCompare>, mut options: ComparisonOptions<'a>) -> Self {
         let mut nodes = Vec::new();
         for node in given {
-            nodes.push(SurveyedNode::new(node, &nodes, options.height));
+            nodes.push(AskedNode::new(node, &nodes, options.height));
         }
         // With --node, the nodes may run another chain than the default folder.
-        if let Some(first) = nodes.iter().find_map(SurveyedNode::answer) {
+        if let Some(first) = nodes.iter().find_map(AskedNode::answer) {
             let chain = first.status.chain_id;
             options.certifier = options.certifier.filter(|one| one.applies_to(chain));
         }
@@ -146,7 +146,7 @@ impl<'a> Survey<'a> {
         self.blocks.values().flatten().next_back()
     }
 
-    /// The validators of the newest certified block whose keys no node of the survey has.
+    /// The validators of the newest certified block whose keys none of the nodes has.
     fn missing_validators(&self) -> Option<Vec<ListedNode>> {
         let (certifier, block) = (self.options.certifier?, self.newest_block()?);
         let mut keys = Vec::from_iter(block.validators.iter().map(|one| one.public_key));
@@ -179,7 +179,7 @@ impl<'a> Survey<'a> {
                     role: ComparisonRole::Other,
                 });
                 self.nodes
-                    .push(SurveyedNode::new(node, &[], self.options.height));
+                    .push(AskedNode::new(node, &[], self.options.height));
                 self.added.push(listed);
             }
         }
@@ -194,7 +194,7 @@ impl<'a> Survey<'a> {
         let mut answers = self
             .nodes
             .iter()
-            .filter_map(SurveyedNode::answer)
+            .filter_map(AskedNode::answer)
             .map(|one| &one.status);
         let is_spare = answers.any(|status| status.public_key == key && status.validator);
         (is_validator && !is_spare).then_some(key)
@@ -207,7 +207,7 @@ impl<'a> Survey<'a> {
 
     /// The nodes that follow the chain. Others may have missed that a validator has diverged.
     fn current_sources(&self) -> impl Iterator<Item = &AnsweringNode> {
-        let answering = self.nodes.iter().filter_map(SurveyedNode::answer);
+        let answering = self.nodes.iter().filter_map(AskedNode::answer);
         answering.filter(|one| one.status.ready && one.status.spaces.is_empty())
     }
 
@@ -298,7 +298,7 @@ impl<'a> Survey<'a> {
     }
 
     /// Whether the nodes disagree if this one differs.
-    fn decides(&self, node: &SurveyedNode) -> bool {
+    fn decides(&self, node: &AskedNode) -> bool {
         let validator = || {
             self.newest_block()?
                 .validators
@@ -329,7 +329,7 @@ impl<'a> Survey<'a> {
                 break;
             }
             self.ask_everybody(height);
-            let has_it = |node: &&SurveyedNode| node.is_selected() && node.root(height).is_ok();
+            let has_it = |node: &&AskedNode| node.is_selected() && node.root(height).is_ok();
             best = best.max(Some((self.nodes.iter().filter(has_it).count(), height)));
         }
         best.map(|(_, height)| height)
@@ -344,7 +344,7 @@ impl<'a> Survey<'a> {
         let dissenters: Vec<&AnsweringNode> = (self.nodes.iter())
             .filter(|node| node.claims.diverged_at.is_none())
             .filter(|node| node.root(height).is_ok_and(|root| root != certified))
-            .filter_map(SurveyedNode::answer)
+            .filter_map(AskedNode::answer)
             .collect();
         let other = certifier.certify(height, &dissenters);
         if other.is_ok_and(|other| other.header.state_root != certified) {
@@ -372,7 +372,7 @@ impl<'a> Survey<'a> {
         }
     }
 
-    fn explain(&self, node: &SurveyedNode, reason: UnknownReason) -> String {
+    fn explain(&self, node: &AskedNode, reason: UnknownReason) -> String {
         let highest = node.claims.roots.keys().last().copied().unwrap_or_default();
         let refusal = node
             .node
@@ -409,7 +409,7 @@ impl<'a> Survey<'a> {
         let linked = self.linked_heights(height);
         let newest = self.newest_height().unwrap_or_default();
         let verdicts = self.verdicts(height.filter(|_| self.options.prefers_common_height));
-        let judged = |(node, result): (&SurveyedNode, RootVerdict)| {
+        let judged = |(node, result): (&AskedNode, RootVerdict)| {
             let compared_at = result.compared().map(|compared| compared.height);
             JudgedNode {
                 node: node.node.clone(),
@@ -459,6 +459,7 @@ impl<'a> Survey<'a> {
             block: height.and_then(|height| self.block(height)).cloned(),
             nodes: self.nodes.iter().zip(verdicts).map(judged).collect(),
             added: self.added.clone(),
+            validators: self.newest_block().map(|block| block.validators.clone()),
             certificate_fault,
             has_trust: self.options.certifier.is_some(),
         }
