@@ -49,7 +49,8 @@ class Network:
         for index, name in enumerate(self.names):
             self.init(old, name, index)
         payee, *clients = (old(f"keys add client{index} --dir clients") for index in range(1 + len(self.names)))
-        options = [f"--account {one['name']}={one['address_text']}=100000000" for one in clients]
+        # 0.1.7 prints addresses only in hex.
+        options = [f"--account {one['name']}={one.get('address_text', one['address'])}=100000000" for one in clients]
         if is_private:
             options += ["--private", *(f"--member {self.key(name).public_key_bech32}" for name in FOLLOWERS)]
         old(f"genesis {' '.join(VALIDATORS)} {' '.join(options)} --snapshot-interval 50")
