@@ -3,9 +3,9 @@
 //! **Internal.** This API can change in any release. Apps use `tintype-client`.
 //!
 //! A command parses its arguments, calls a node's HTTP API or a library, and prints the result.
-//! [`commands`] has a file or folder for each, [`nodes`] chooses whom they ask, [`testnet`] is the
-//! launcher, and [`output`] prints. Backups and restores are the crate [`recovery`], and
-//! lists and the mirror are [`books`].
+//! [`commands`] has a file or folder for each, [`home`] is the folder that they work in, [`nodes`]
+//! chooses whom they ask, [`testnet`] is the launcher, and [`output`] prints. Backups and restores
+//! are the crate [`recovery`], and lists and the mirror are [`books`].
 //!
 //! No command imports another. They share `sending` for transactions, `governance` for what
 //! validators approve, `setup` for new nodes, and `archives` for reading snapshots and backups.
@@ -22,6 +22,7 @@ pub mod commands;
 pub mod failure;
 mod files;
 mod governance;
+pub mod home;
 pub mod log;
 mod names;
 pub mod nodes;

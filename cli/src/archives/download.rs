@@ -5,6 +5,7 @@ use super::{name::height_unless_file, trust::TrustArgs};
 use crate::{
     failure::{Failure, Result},
     files::temp_dir_on_disk,
+    home::Home,
     nodes::context::Context,
     output::interrupt::{self, UnfinishedWork},
     testnet::DEFAULT_DIR,
@@ -82,7 +83,7 @@ impl NamedArchive {
     pub fn for_new_network(context: &Context, text: &str) -> Result<Self> {
         let old = Context {
             out: context.out,
-            dir: DEFAULT_DIR.into(),
+            dir: Home::at(DEFAULT_DIR),
             dir_given: false,
             nodes: Vec::new(),
         };

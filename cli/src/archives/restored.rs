@@ -19,7 +19,7 @@ pub fn warn(context: &Context, recovery: &Recovery, completeness: CompletenessAr
 /// `next` says what to do now. A dry run has none.
 pub fn print(context: &Context, report: &RestoreReport, next: Option<&str>) {
     let names = Names::of(&context.dir);
-    let dir = next.map(|_| context.dir.as_path());
+    let dir = next.map(|_| &*context.dir);
     context.out.result(report, || {
         report.text(dir, |nodes| names.list(nodes)) + next.unwrap_or_default()
     });

@@ -3,7 +3,6 @@
 use crate::{
     failure::{Failure, Result},
     nodes::context::Context,
-    testnet::Testnet,
 };
 use clap::Args;
 use ledger::light::Checkpoint;
@@ -40,7 +39,7 @@ impl TrustArgs {
     pub fn for_recovery(&self, context: &Context) -> Result<RecoveryOptions> {
         Ok(RecoveryOptions {
             trust: self.given()?,
-            local_genesis: read_genesis(&Testnet::at(&context.dir).genesis_file()).ok(),
+            local_genesis: read_genesis(&context.dir.files().genesis_file()).ok(),
             is_for_restore: true,
             ..RecoveryOptions::default()
         })
@@ -51,7 +50,7 @@ impl TrustArgs {
         if let Some(trust) = self.given()? {
             return Ok(trust);
         }
-        let file = Testnet::at(&context.dir).genesis_file();
+        let file = context.dir.files().genesis_file();
         let genesis = read_genesis(&file).map_err(|error| {
             if file.exists() {
                 return error.into();

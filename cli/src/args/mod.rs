@@ -9,6 +9,7 @@ mod suggestions;
 use crate::{
     commands::Command,
     failure::{Exit, Failure},
+    home::Home,
     nodes::context::Context,
     output::Output,
     testnet::DEFAULT_DIR,
@@ -229,7 +230,7 @@ impl Cli {
                     .csv_list(self.bom)
                     .filter(|_| self.csv && !self.json),
             ),
-            dir: self.dir.clone().unwrap_or_else(|| DEFAULT_DIR.into()),
+            dir: Home::at(self.dir.clone().unwrap_or_else(|| DEFAULT_DIR.into())),
             dir_given: self.dir.is_some(),
             nodes: self.node.clone(),
         }

@@ -8,7 +8,7 @@ use crate::{
     },
     nodes::context::Context,
     output::table::{fields, table},
-    testnet::{Testnet, create::make_dir, lock::lock_testnet},
+    testnet::{create::make_dir, lock::lock_testnet},
 };
 use clap::Subcommand;
 use client::{Client, api, paths};
@@ -253,8 +253,9 @@ fn store(context: &Context, (name, file): (&str, &Path), key: &SecretKey, text: 
 
 /// The key is stored, so nothing may fail the command now.
 fn publish_name(context: &Context) {
-    let testnet = Testnet::at(&context.dir);
-    if let Err(failure) = lock_testnet(&testnet).and_then(|_lock| testnet.publish_accounts()) {
+    context.dir.reload();
+    let testnet = context.dir.files();
+    if let Err(failure) = lock_testnet(testnet).and_then(|_lock| testnet.publish_accounts()) {
         let note = format!("warning: the explorer cannot show this name: {failure}");
         context.out.note(&note);
     }

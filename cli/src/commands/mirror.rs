@@ -3,7 +3,6 @@
 use crate::{
     archives::trust::TrustArgs,
     failure::{Exit, Failure, Result},
-    names::Names,
     nodes::{
         KnownNode, REMOTE_TIMEOUT, ask_all,
         context::Context,
@@ -11,7 +10,7 @@ use crate::{
         strictness::{StrictArgs, unchecked},
     },
     output::table::{fields, grouped, table},
-    testnet::{Testnet, create::now},
+    testnet::create::now,
 };
 use books::mirror::{HistoryGap, Mirror, MirrorProgress, UnlinkedRows, Verdict, verify};
 use clap::{Args, Subcommand};
@@ -21,7 +20,6 @@ use ledger::{
     genesis::{Genesis, Predecessor},
     hash::Address,
 };
-use node::config::KeyFile;
 use recovery::{
     trust::{Trust, read_genesis},
     walk::ChainSource,
@@ -112,7 +110,7 @@ pub fn run(context: &Context, args: &MirrorArgs) -> Result {
 impl SourceArgs {
     /// Also returns whether the user or the folder has named it.
     fn trust(&self, context: &Context) -> Result<(Trust, bool)> {
-        if self.trust.given()?.is_some() || Testnet::at(&context.dir).genesis_file().exists() {
+        if self.trust.given()?.is_some() || context.dir.has_genesis() {
             return Ok((self.trust.resolve(context)?, true));
         }
         if self.from.is_empty()
@@ -167,19 +165,19 @@ fn clients(context: &Context, trust: &Trust) -> Result<Vec<Client>> {
 fn account_names(context: &Context, trust: &Trust) -> BTreeMap<String, Address> {
     let genesis = match trust {
         Trust::Genesis(genesis) => Some(genesis.content.clone()),
-        Trust::Blocks(..) | Trust::SelfSigned => Testnet::at(&context.dir).genesis().ok(),
+        Trust::Blocks(..) | Trust::SelfSigned => context.dir.genesis().ok(),
     };
-    let (names, mut all) = (Names::of(&context.dir), BTreeMap::new());
+    let (files, mut all) = (context.dir.files(), BTreeMap::new());
     if let Some(genesis) = genesis {
         let accounts = genesis.accounts.into_iter().map(|a| (a.name, a.address));
         all.extend(accounts.filter(|(name, address)| *name != address.to_bech32()));
         let validators = genesis.validators.into_iter();
         all.extend(validators.map(|v| (v.name, v.public_key.address())));
     }
-    let keys = names.client_keys().unwrap_or_default().into_iter();
+    let keys = files.client_keys().unwrap_or_default().into_iter();
     all.extend(keys.filter_map(|name| {
-        let file = KeyFile::read(&names.key_file(&name).ok()?).ok()?;
-        Some((name, file.identity().ok()??.1))
+        let (_, account) = files.client_identity(&name)?;
+        Some((name, account))
     }));
     all
 }

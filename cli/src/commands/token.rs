@@ -6,7 +6,7 @@ use crate::{
     names::token_file::read_token,
     nodes::context::Context,
     output::table::table,
-    testnet::{Member, Testnet, lock::lock_testnet},
+    testnet::{Member, lock::lock_testnet},
 };
 use clap::{Subcommand, ValueEnum};
 use ledger::text::secrets::concealed;
@@ -53,7 +53,7 @@ pub fn run(context: &Context, command: &TokenCommand) -> Result {
     let nodes = nodes(context)?;
     let is_change = !matches!(command, TokenCommand::List);
     let _lock = is_change
-        .then(|| lock_testnet(&Testnet::at(&context.dir)))
+        .then(|| lock_testnet(context.dir.files()))
         .transpose()?;
     let read = |node: Member| Ok((read_tokens(&node.dir.tokens_file())?, node));
     let files = nodes.into_iter().map(read).collect::<Result<Vec<_>>>()?;

@@ -2,19 +2,17 @@
 
 use crate::{
     failure::Result,
-    nodes::{chain_of, context::Context, pinning::fetch_genesis, running_client},
-    testnet::Testnet,
+    nodes::{context::Context, pinning::fetch_genesis, running_client},
 };
 use client::{Client, ProofChecker, api, paths};
 use ledger::genesis::Genesis;
 
 /// The folder's genesis, or else the one that hashes to the chain that the command signs for.
 pub fn genesis_for(context: &Context, client: &Client) -> Result<Genesis> {
-    let folder = Testnet::at(&context.dir);
-    if folder.genesis_file().exists() {
-        return folder.genesis();
+    if context.dir.has_genesis() {
+        return context.dir.genesis();
     }
-    let chain = match chain_of(&context.dir)? {
+    let chain = match context.dir.chain_id()? {
         Some(pinned) => pinned,
         None => client.get::<api::Status>(paths::STATUS)?.chain_id,
     };

@@ -4,7 +4,6 @@
 //! address is [bech32m or hex](ledger::text), or 8 or more of the first characters of a known one.
 
 pub mod amounts;
-pub mod inherited;
 pub mod passphrase;
 mod programs;
 mod shortfalls;
@@ -13,7 +12,8 @@ pub mod typed;
 
 use crate::{
     failure::{Exit, Failure, Result},
-    testnet::{Member, Testnet, create::IMPERSONATOR, looks_like_address},
+    home::Home,
+    testnet::{Testnet, create::IMPERSONATOR, looks_like_address},
 };
 use books::bulk::KnownAccounts;
 use ledger::{
@@ -26,7 +26,7 @@ use ledger::{
 use node::config::{KeyFile, NodeDir, is_name, read_key};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    path::{Path, PathBuf},
+    path::PathBuf,
     sync::OnceLock,
 };
 
@@ -54,9 +54,7 @@ impl Signer {
 
 #[derive(Clone, Debug)]
 pub struct Names {
-    testnet: Testnet,
-    /// The names by address, read when the first one is needed.
-    by_address: OnceLock<BTreeMap<Address, String>>,
+    home: Home,
     validators: ValidatorNames,
     /// Where the unit can be read.
     context: Option<crate::nodes::context::Context>,
@@ -65,12 +63,10 @@ pub struct Names {
 }
 
 impl Names {
-    /// The names in the testnet at `dir`. If there is no testnet, only full addresses can be resolved.
-    pub fn of(dir: &Path) -> Self {
-        let testnet = Testnet::at(dir);
+    /// The names in a folder. If it does not exist, only full addresses can be resolved.
+    pub fn of(home: &Home) -> Self {
         Self {
-            testnet,
-            by_address: OnceLock::new(),
+            home: home.clone(),
             validators: ValidatorNames::default(),
             context: None,
             client: None,
@@ -78,8 +74,8 @@ impl Names {
         }
     }
 
-    pub fn dir(&self) -> &Path {
-        self.testnet.dir()
+    pub const fn dir(&self) -> &Home {
+        &self.home
     }
 
     /// Shows validators under their names on the chain, which are the same on all hosts.
@@ -112,27 +108,27 @@ impl Names {
             let message = format!("invalid key name {:?}", concealed(name));
             return Err(Failure::usage(message).help("use letters, digits, '-', '_' and '.'"));
         }
-        Ok(self.testnet.keys_dir().join(name))
+        Ok(self.home.files().keys_dir().join(name))
     }
 
     pub fn is_node(&self, name: &str) -> bool {
-        self.testnet.node_dir(name).key_file().is_file() || self.own_name().as_deref() == Some(name)
+        self.home.files().node_dir(name).key_file().is_file()
+            || self.own_name().as_deref() == Some(name)
     }
 
     /// The name of the node, if this is a node's folder.
     pub fn own_name(&self) -> Option<String> {
-        Some(NodeDir::new(self.testnet.dir()).config().ok()?.name)
+        Some(self.home.own_node()?.config().ok()?.name)
     }
 
     /// The key of the node, if this is a node's folder.
     pub fn own_key(&self) -> Result<Option<SecretKey>> {
-        let dir = NodeDir::new(self.testnet.dir());
-        Ok(dir.config_file().is_file().then(|| dir.key()).transpose()?)
+        Ok(self.home.own_node().map(|dir| dir.key()).transpose()?)
     }
 
     /// The public key of the testnet's node with this name.
     pub fn member_key(&self, name: &str) -> Option<PublicKey> {
-        let dir = is_name(name).then(|| self.testnet.node_dir(name))?;
+        let dir = is_name(name).then(|| self.home.files().node_dir(name))?;
         Some(dir.key().ok()?.public_key())
     }
 
@@ -145,27 +141,17 @@ impl Names {
         text: &str,
         keys: impl Iterator<Item = PublicKey>,
     ) -> Result<Option<PublicKey>> {
-        let members = self.testnet.members().unwrap_or_default().into_iter();
+        let members = self.home.files().members().unwrap_or_default().into_iter();
         let dirs = members.map(|member| member.dir);
-        let dirs = dirs.chain([NodeDir::new(self.testnet.dir())]);
+        let dirs = dirs.chain([NodeDir::new(&self.home)]);
         let local = dirs.filter_map(|dir| Some(dir.key().ok()?.public_key()));
         let keys: BTreeMap<_, _> = keys.chain(local).map(|key| (key.address(), key)).collect();
         let found = find_by_prefix(text.trim(), keys.keys().copied())?;
         Ok(found.and_then(|address| keys.get(&address).copied()))
     }
 
-    /// Whether only the genesis says that this is the name of the address, as one of its validators.
-    /// The name may have passed to another key since.
-    fn is_genesis_validator(&self, name: &str, address: &Address) -> bool {
-        let names = self
-            .testnet
-            .genesis()
-            .map(|g| ValidatorNames::of_genesis(&g));
-        names.is_ok_and(|names| names.get(address) == Some(name)) && self.member_key(name).is_none()
-    }
-
     pub fn client_keys(&self) -> Result<Vec<String>> {
-        self.testnet.client_keys()
+        self.home.files().client_keys()
     }
 
     /// The key with this name, address or public key.
@@ -185,7 +171,7 @@ impl Names {
 
     /// The file of the key with this name, address or public key.
     pub fn file_of(&self, text: &str) -> Result<PathBuf> {
-        let own_file = NodeDir::new(self.testnet.dir()).key_file();
+        let own_file = NodeDir::new(&self.home).key_file();
         let owner = |bytes| self.local_name_of(&PublicKey(bytes).address());
         let known = match Identity::parse(text) {
             Ok(Identity::Address(bytes)) => self.local_name_of(&Address(bytes)),
@@ -209,7 +195,7 @@ impl Names {
         if file.is_file() {
             return Ok(file);
         }
-        let node = self.testnet.node_dir(name).key_file();
+        let node = self.home.files().node_dir(name).key_file();
         if node.is_file() {
             return Ok(node);
         }
@@ -234,7 +220,7 @@ impl Names {
                 known.join(", ")
             )
         };
-        let (dir, name) = (self.testnet.keys_dir(), concealed(name));
+        let (dir, name) = (self.home.files().keys_dir(), concealed(name));
         Err(Failure::not_found(format!("no key named {name:?} in {}", dir.display())).help(help))
     }
 
@@ -247,7 +233,7 @@ impl Names {
             Err(failure) if failure.code == "not_found" => failure,
             key => return key.map(Signer::own),
         };
-        let genesis = self.testnet.genesis().ok();
+        let genesis = self.home.genesis().ok();
         if genesis
             .and_then(|genesis| genesis.continues?.impersonator)
             .is_none()
@@ -282,16 +268,17 @@ impl Names {
             Err(why @ IdentityError::Checksum) => return Err(invalid_identity(text, why)),
             Err(_) => {}
         }
-        let known = self.addresses()?;
+        let book = self.home.address_book();
+        let known = book.addresses()?;
         if let Some(address) = known.get(text) {
             return Ok(*address);
         }
         let found = find_by_prefix(text, known.values().copied())?;
-        if found.is_none() && !self.testnet.dir().exists() {
-            Testnet::open(self.testnet.dir())?;
+        if found.is_none() && !self.home.exists() {
+            Testnet::open(&self.home)?;
         }
         found.ok_or_else(|| {
-            let names: Vec<String> = known.into_keys().collect();
+            let names: Vec<String> = known.keys().cloned().collect();
             let help = other_case(text, &names).unwrap_or_else(|| match names.as_slice() {
                 [] => "use a full address".into(),
                 names => format!(
@@ -319,19 +306,12 @@ impl Names {
 
     /// Fails if `key`, which was found where no secret belongs, is one of the known keys.
     pub fn refuse_secret(&self, key: &SecretKey) -> Result {
-        let is_own = self
-            .own_key()
-            .is_ok_and(|own| own.is_some_and(|own| own.address() == key.address()));
-        let has_key = |name: &String| {
-            let file = KeyFile::read(&self.testnet.keys_dir().join(name));
-            let identity = file.and_then(|file| file.identity()).ok().flatten();
-            identity.is_some_and(|(public_key, _)| public_key == key.public_key())
-        };
-        let own = self.own_name().filter(|_| is_own);
-        own.or_else(|| self.name_of(&key.address()))
-            .or_else(|| self.local_name_of(&key.address()))
-            .or_else(|| self.client_keys().ok()?.into_iter().find(has_key))
-            .map_or(Ok(()), |name| Err(typed::is_secret(&name)))
+        let book = self.home.address_book();
+        let local = || book.owner_of(&key.public_key()).cloned();
+        match self.name_of(&key.address()).or_else(local) {
+            Some(name) => Err(typed::is_secret(&name)),
+            None => Ok(()),
+        }
     }
 
     /// The name of an address, or else the address.
@@ -347,8 +327,9 @@ impl Names {
 
     /// A known name that differs from `name` only in upper and lower case.
     pub fn lookalike(&self, name: &str) -> Result<Option<String>> {
-        let mut known = self.addresses()?.into_keys();
-        Ok(known.find(|other| other != name && other.eq_ignore_ascii_case(name)))
+        let book = self.home.address_book();
+        let is_alike = |other: &&String| *other != name && other.eq_ignore_ascii_case(name);
+        Ok(book.addresses()?.keys().find(is_alike).cloned())
     }
 
     /// The name of an address, if it has one on the chain or in this testnet.
@@ -361,59 +342,23 @@ impl Names {
     }
 
     fn local_name_of(&self, address: &Address) -> Option<String> {
-        let known = self.by_address.get_or_init(|| {
-            let known = self.addresses().unwrap_or_default().into_iter();
-            // If an address has several names, the first one counts.
-            known.rev().map(|(name, address)| (address, name)).collect()
-        });
-        known.get(address).cloned()
+        self.home.address_book().name_of(address).cloned()
     }
 
-    /// What the rows of a file are compared with. Resolving each row like an argument would read all
-    /// files again.
+    /// The names and keys that the rows of a file are compared with.
     pub fn known_accounts(&self, signer: Option<&SecretKey>) -> Result<KnownAccounts> {
-        let mut names = self.addresses()?;
-        // Such a name may have passed to another key.
-        if let Ok(genesis) = self.testnet.genesis() {
-            for validator in genesis.validators {
-                let is_stale =
-                    |address: &Address| self.is_genesis_validator(&validator.name, address);
-                if names.get(&validator.name).is_some_and(is_stale) {
-                    names.remove(&validator.name);
-                }
-            }
-        }
-        let members = self
-            .testnet
-            .members()?
-            .into_iter()
-            .map(|member| member.name);
+        let book = self.home.address_book();
+        let mut names = book.addresses()?.clone();
+        names.retain(|name, address| !book.is_genesis_validator(name, address));
+        let members = self.home.files().members()?.into_iter();
         let local = members
+            .map(|member| member.name)
             .chain(self.client_keys()?)
             .filter_map(|name| read_key(&self.file_of(&name).ok()?).ok());
         let keys = local
             .chain(self.own_key().ok().flatten())
             .chain(signer.cloned());
         Ok(KnownAccounts::new(names, &Vec::from_iter(keys)))
-    }
-
-    /// All names and their addresses. Unreadable keys are skipped here; using one reports the error.
-    fn addresses(&self) -> Result<BTreeMap<String, Address>> {
-        let mut known = inherited::read(self.dir())?;
-        if let Ok(genesis) = self.testnet.genesis() {
-            known.extend(inherited::of_genesis(&genesis));
-            let validators = genesis.validators.into_iter();
-            known.extend(validators.map(|v| (v.name, v.public_key.address())));
-        }
-        let single = NodeDir::new(self.testnet.dir());
-        if let (Ok(config), Ok(key)) = (single.config(), single.key()) {
-            known.entry(config.name).or_insert(key.address());
-        }
-        for Member { name, dir } in self.testnet.members()? {
-            known.extend(dir.key().ok().map(|key| (name, key.address())));
-        }
-        known.extend(self.testnet.client_accounts()?);
-        Ok(known)
     }
 }
 

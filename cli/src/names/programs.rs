@@ -71,9 +71,7 @@ impl Names {
         if self.context.is_none() || !is_name(name) || is_ambiguous_name(name) {
             return Ok(None);
         }
-        // A key that cannot be read has no address, but keeps its name.
-        let mut local = self.addresses()?.into_keys().chain(self.client_keys()?);
-        if self.is_node(name) || local.any(|other| other.eq_ignore_ascii_case(name)) {
+        if self.home.address_book().has_name_ignoring_case(name)? || self.is_node(name) {
             return Ok(None);
         }
         self.deployed_program(name)

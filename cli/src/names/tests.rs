@@ -8,10 +8,10 @@ use std::fs;
 /// Key 1 is the client `erin`, and key 2 the node `node4`.
 fn folder() -> (tempfile::TempDir, Names) {
     let folder = tempfile::tempdir().unwrap();
-    let names = Names::of(folder.path());
+    let names = Names::of(&Home::at(folder.path()));
     fs::create_dir(folder.path().join("keys")).unwrap();
     write_key(&names.key_file("erin").unwrap(), &key(1)).unwrap();
-    let node = names.testnet.node_dir("node4");
+    let node = names.dir().files().node_dir("node4");
     fs::create_dir(node.path()).unwrap();
     node.write_config(&Config::named("node4")).unwrap();
     write_key(&node.key_file(), &key(2)).unwrap();
@@ -60,7 +60,7 @@ fn an_account_is_found_by_name_address_or_prefix() {
     );
     assert_eq!(names.secret("mallory").unwrap_err().exit as u8, 3);
     assert_eq!(names.secret("../erin").unwrap_err().exit as u8, 2);
-    let nowhere = Names::of(&folder.path().join("none"));
+    let nowhere = Names::of(&Home::at(folder.path().join("none")));
     assert_eq!(nowhere.address("alice").unwrap_err().code, "no_testnet");
     assert_eq!(nowhere.address(&hex), Ok(address));
 }

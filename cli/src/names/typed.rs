@@ -19,6 +19,8 @@ pub struct TypedIdentities<'a> {
     pub names: &'a Names,
     unchecked: BTreeSet<[u8; 32]>,
     bare_amount: Option<Amount>,
+    /// The name of a program costs a request, and a batch may repeat it.
+    resolved: BTreeMap<String, Address>,
     /// The names that were resolved to validators of the genesis.
     pub genesis_validators: BTreeMap<String, Address>,
 }
@@ -29,6 +31,7 @@ impl<'a> TypedIdentities<'a> {
             names,
             unchecked: BTreeSet::new(),
             bare_amount: None,
+            resolved: BTreeMap::new(),
             genesis_validators: BTreeMap::new(),
         }
     }
@@ -56,6 +59,9 @@ impl<'a> TypedIdentities<'a> {
 
     /// Like [`Names::recipient`], for an address that gets money or rights.
     pub fn address(&mut self, text: &str) -> Result<Address> {
+        if let Some(address) = self.resolved.get(text) {
+            return Ok(*address);
+        }
         let address = self.names.recipient(text)?;
         if let Ok(Identity::Bare(bytes)) = Identity::parse(text)
             && self.names.name_of(&address).is_none()
@@ -65,9 +71,11 @@ impl<'a> TypedIdentities<'a> {
             }
             self.unchecked.insert(bytes);
         }
-        if self.names.is_genesis_validator(text, &address) {
+        let book = self.names.dir().address_book();
+        if book.is_genesis_validator(text, &address) {
             self.genesis_validators.insert(text.to_owned(), address);
         }
+        self.resolved.insert(text.to_owned(), address);
         Ok(address)
     }
 

@@ -1,7 +1,7 @@
 //! Adds the likely cause to any command's failure: its only node has diverged, or the testnet is
 //! elsewhere, has an injected fault or lacks validators. It changes no error code or exit code.
 
-use super::{context::Context, is_same_url, names_chain, remedies::quoted_path, running_client};
+use super::{context::Context, is_same_url, remedies::quoted_path, running_client};
 use crate::{
     failure::Failure,
     testnet::{
@@ -41,7 +41,7 @@ pub fn explain(context: &Context, failure: &mut Failure) {
             explain_stall(&testnet, failure);
         }
         failure.help = context.advice(&failure.help).into();
-    } else if !context.dir_given && !names_chain(&context.dir) {
+    } else if !context.dir_given && !context.dir.names_chain() {
         explain_wrong_folder(failure);
     }
 }

@@ -2,14 +2,15 @@
 
 use crate::{
     failure::{Failure, Result},
-    nodes::{KnownNode, Selection, local_nodes, names_chain, remedies::quoted_path},
+    home::Home,
+    nodes::{KnownNode, Selection, local_nodes, remedies::quoted_path},
     output::Output,
     testnet::{DEFAULT_DIR, Member, Testnet},
 };
 use client::{Client, from_nodes_in_order};
 use ledger::units::Height;
 use node::config::NodeDir;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// Suggested commands that always mean the folder of the command that suggests them.
 const SAME_FOLDER: [&str; 11] = [
@@ -20,8 +21,7 @@ const SAME_FOLDER: [&str; 11] = [
 #[derive(Clone, Debug)]
 pub struct Context {
     pub out: Output,
-    /// A testnet, the folder of a node, or a folder with remotes.
-    pub dir: PathBuf,
+    pub dir: Home,
     /// Whether `dir` was given by the user, or is the default.
     pub dir_given: bool,
     /// The nodes given with `--node`: names or URLs.
@@ -45,7 +45,7 @@ impl Context {
     /// What a suggested command needs to use the same folder: ` --dir DIR`, or nothing.
     pub fn dir_option(&self) -> String {
         let implied = std::env::var_os("TINTYPE_DIR").unwrap_or_else(|| DEFAULT_DIR.into());
-        match self.dir == Path::new(&implied) {
+        match *self.dir == *Path::new(&implied) {
             true => String::new(),
             false => format!(" --dir {}", quoted_path(&self.dir)),
         }
@@ -54,7 +54,7 @@ impl Context {
     /// How to get the movements from `height` on, if no node of this chain can have them because
     /// they begin before its restore.
     pub fn remedy_before_restore(&self, height: Height) -> Option<String> {
-        let before = Testnet::at(&self.dir).genesis().ok()?.continues?;
+        let before = self.dir.genesis().ok()?.continues?;
         (height <= before.height).then(|| {
             format!(
                 "the missing blocks begin before a restore, so mirror the old chain's backup or folder into a new \
@@ -108,10 +108,10 @@ impl Context {
 
     /// Lets the folder remember the newest block that is verified through this client.
     pub fn remembering(&self, client: Client) -> Client {
-        if !names_chain(&self.dir) {
+        if !self.dir.names_chain() {
             return client;
         }
-        client.remembering_in(Testnet::at(&self.dir).newest_block_file())
+        client.remembering_in(self.dir.files().newest_block_file())
     }
 
     /// Like [`Self::client`], for a command that decides by the state what to send. It compares the
@@ -208,7 +208,7 @@ impl Context {
     /// # Errors
     /// Exit code 2 if the folder is on another host, or none is named.
     pub fn node_dir(&self, node: Option<&str>) -> Result<NodeDir> {
-        let dir = NodeDir::new(node.map_or(self.dir.as_path(), Path::new));
+        let dir = NodeDir::new(node.map_or(&*self.dir, Path::new));
         if dir.config_file().is_file() {
             return Ok(dir);
         }

@@ -45,6 +45,7 @@ pub(crate) use client::ask_all;
 
 use crate::{
     failure::{Exit, Failure, Result},
+    home::Home,
     testnet::{Member, Testnet, not_running},
 };
 use agreement::{AnsweringNode, ComparisonRole, NodeToCompare};
@@ -54,7 +55,7 @@ use ledger::{
     hash::ChainId,
     text::secrets::{concealed, without_passwords},
 };
-use node::config::{ConfigError, NodeDir, REMOTES_MAX, Remote, read_remotes, remotes_file};
+use node::config::{NodeDir, REMOTES_MAX, Remote, read_remotes, remotes_file};
 use std::{
     path::{Path, PathBuf},
     time::Duration,
@@ -353,25 +354,12 @@ fn known_and_other_nodes(dir: &Path) -> Result<(Vec<KnownNode>, Vec<KnownNode>)>
 /// # Errors
 /// `config_malformed` if the file is invalid.
 pub fn remotes(dir: &Path) -> Result<Vec<Remote>> {
-    read_remotes(dir).map_err(|error| match error {
-        ConfigError::Malformed { .. } | ConfigError::Value { .. } => Failure::from(error)
-            .help("fix the file, or delete it and add the nodes again with `tintype remote add`"),
-        error => error.into(),
-    })
+    Home::at(dir).remotes()
 }
 
 /// The chain that a folder is for: that of its genesis, or else that of its remotes.
 pub fn chain_of(dir: &Path) -> Result<Option<ChainId>> {
-    let folder = Testnet::at(dir);
-    if folder.genesis_file().exists() {
-        return Ok(Some(folder.genesis()?.chain_id()));
-    }
-    Ok(remotes(dir)?.iter().find_map(|remote| remote.chain_id))
-}
-
-/// The folder may exist without a chain, because `keys add` creates it.
-fn names_chain(dir: &Path) -> bool {
-    Testnet::at(dir).genesis_file().exists() || remotes_file(dir).exists()
+    Home::at(dir).chain_id()
 }
 
 /// A client for the node's API, if the node is running.

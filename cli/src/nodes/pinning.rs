@@ -3,11 +3,8 @@
 //! The chain id is the hash of the genesis, so a folder that knows the id need not trust the node
 //! that sends the file. A folder that knows no id trusts the first remote that answers.
 
-use super::{REMOTE_TIMEOUT, chain_of, context::Context, remotes};
-use crate::{
-    failure::{Exit, Failure, Result},
-    testnet::Testnet,
-};
+use super::{REMOTE_TIMEOUT, context::Context};
+use crate::failure::{Exit, Failure, Result};
 use client::{Client, paths};
 use ledger::{genesis::Genesis, hash::ChainId};
 use node::config::NodeDir;
@@ -24,19 +21,19 @@ const GENESIS_TIMEOUT: Duration = Duration::from_secs(60);
 /// # Errors
 /// If there is a genesis that cannot be read, or the node does not send that of the remotes' chain.
 pub fn pinned_genesis(context: &Context, node: &Client) -> Result<Option<Genesis>> {
-    let (dir, folder) = (&context.dir, Testnet::at(&context.dir));
-    if folder.genesis_file().exists() {
-        return folder.genesis().map(Some);
+    let dir = &context.dir;
+    if dir.has_genesis() {
+        return dir.genesis().map(Some);
     }
-    let is_remote = remotes(dir)?.iter().any(|one| one.url == node.url());
-    let chain = match chain_of(dir)? {
+    let is_remote = dir.remotes()?.iter().any(|one| one.url == node.url());
+    let chain = match dir.chain_id()? {
         Some(chain) => chain,
         None if is_remote => node.status(REMOTE_TIMEOUT)?.chain_id,
         None => return Ok(None),
     };
     let (genesis, bytes) = fetch_genesis(node, chain)?;
-    if may_pin(dir) && save_new(&folder.genesis_file(), &bytes).is_ok() {
-        let file = folder.genesis_file();
+    let file = dir.files().genesis_file();
+    if may_pin(dir) && save_new(&file, &bytes).is_ok() {
         let note = format!("pinned chain {chain} in {}", file.display());
         context.out.note(&note);
     }

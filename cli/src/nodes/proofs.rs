@@ -1,8 +1,7 @@
 //! The proof checker for a command's own reads, and the text that says whether an answer was verified.
 
-use crate::{failure::Result, testnet::Testnet};
+use crate::{failure::Result, home::Home};
 use client::{Client, ProofChecker, age_text};
-use std::path::Path;
 
 /// The checker for what a command reads in order to send, diagnose or repair. It accepts a state of
 /// any age, and takes the node's word if `dir` has no genesis. What a user asks to see goes through
@@ -10,12 +9,11 @@ use std::path::Path;
 ///
 /// # Errors
 /// If there is a genesis that cannot be read. Its answers must not pass as merely unverifiable.
-pub fn proof_checker<'a>(dir: &Path, client: &'a Client) -> Result<ProofChecker<'a>> {
-    let testnet = Testnet::at(dir);
-    if !testnet.genesis_file().exists() {
-        return Ok(ProofChecker::for_hints(client));
-    }
-    Ok(ProofChecker::new(Some(testnet.genesis()?), client).any_age())
+pub fn proof_checker<'a>(dir: &Home, client: &'a Client) -> Result<ProofChecker<'a>> {
+    Ok(match dir.genesis_if_any()? {
+        Some(genesis) => ProofChecker::new(Some(genesis), client).any_age(),
+        None => ProofChecker::for_hints(client),
+    })
 }
 
 /// The text for the field `verified`. It names the age of a state that is older than usual.

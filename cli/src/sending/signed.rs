@@ -5,7 +5,6 @@ use crate::{
     failure::{Exit, Failure, Result},
     names::typed::TypedIdentities,
     nodes::context::Context,
-    testnet::Testnet,
 };
 use ledger::{
     hash::ChainId,
@@ -51,7 +50,7 @@ pub fn sign_offline(
 
 /// The chain to sign for without a node.
 pub fn offline_chain(context: &Context, args: &SendArgs) -> Result<ChainId> {
-    let genesis = || Ok(Testnet::at(&context.dir).genesis()?.chain_id());
+    let genesis = || Ok(context.dir.genesis()?.chain_id());
     args.chain_id
         .map_or_else(genesis, Ok)
         .map_err(|failure: Failure| {

@@ -4,7 +4,7 @@
 
 use super::Testnet;
 use crate::failure::{Failure, Result};
-use ledger::{hash::Address, store::disk::write_atomic};
+use ledger::{hash::Address, keys::PublicKey, store::disk::write_atomic};
 use node::config::{ACCOUNTS_FILE, KeyFile, is_name};
 use std::{collections::BTreeMap, fs};
 
@@ -23,15 +23,10 @@ impl Testnet {
         Ok(names)
     }
 
-    /// The account of each client key. Unreadable keys are skipped; using one reports the error.
-    pub fn client_accounts(&self) -> Result<BTreeMap<String, Address>> {
-        let with_account = |name: String| {
-            let file = KeyFile::read(&self.keys_dir().join(&name));
-            let (_, account) = file.and_then(|file| file.identity()).ok()??;
-            Some((name, account))
-        };
-        let names = self.client_keys()?.into_iter();
-        Ok(names.filter_map(with_account).collect())
+    /// The public key and the account of a client key. `None` if its file does not show them.
+    pub fn client_identity(&self, name: &str) -> Option<(PublicKey, Address)> {
+        let file = KeyFile::read(&self.keys_dir().join(name));
+        file.and_then(|file| file.identity()).ok()?
     }
 
     /// Brings `accounts.json` up to date, if this folder has the nodes of a testnet.
@@ -40,7 +35,11 @@ impl Testnet {
             return Ok(());
         }
         let file = self.dir().join(ACCOUNTS_FILE);
-        let text = serde_json::to_vec_pretty(&self.client_accounts()?).unwrap_or_default();
+        let names = self.client_keys()?;
+        let accounts = names
+            .iter()
+            .filter_map(|name| Some((name, self.client_identity(name)?.1)));
+        let text = serde_json::to_vec_pretty(&BTreeMap::from_iter(accounts)).unwrap_or_default();
         if fs::read(&file).is_ok_and(|old| old == text) {
             return Ok(());
         }

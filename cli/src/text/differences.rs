@@ -160,7 +160,7 @@ mod tests {
 
     #[test]
     fn entries_beyond_the_limit_are_counted() {
-        let names = Names::of(std::path::Path::new("/nowhere"));
+        let names = Names::of(&crate::home::Home::at("/nowhere"));
         let place = Place([0; 32]);
         let entry = EntryRef {
             place,

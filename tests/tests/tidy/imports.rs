@@ -54,7 +54,7 @@ const ORDERS: [(&str, &str); 10] = [
     (
         "cli/src",
         "{args, permissions} > commands > {archives, bench, sending, setup} > governance > text > names > \
-         nodes > testnet > thread_limit > log > output",
+         nodes > home > testnet > thread_limit > log > output",
     ),
 ];
 

@@ -6,6 +6,7 @@ use super::{
 };
 use crate::{
     failure::{Exit, Failure, Result},
+    home::Home,
     names::Names,
     nodes::{context::Context, proofs::proof_checker, roots::compare},
     output::{
@@ -189,7 +190,7 @@ impl Stage<'_> {
         let payer = Participant {
             name: PAYER.into(),
             index: 0,
-            key: Names::of(self.testnet.testnet.dir()).secret(PAYER)?,
+            key: Names::of(&Home::at(self.testnet.testnet.dir())).secret(PAYER)?,
         };
         let names = self.demo.participants().into_iter().enumerate();
         let participants: Vec<Participant> = names
@@ -283,7 +284,7 @@ impl Stage<'_> {
 
     /// Reads the records of all snapshot heights since the last call.
     fn read_pictures(&self, node: &Client) -> Result {
-        let checker = proof_checker(self.testnet.testnet.dir(), node)?;
+        let checker = proof_checker(&Home::at(self.testnet.testnet.dir()), node)?;
         let (list, _) = get_pictures(&checker)?;
         let last = self.seen().height;
         for height in list.pictures.heights().filter(|height| *height > last) {
@@ -324,7 +325,7 @@ impl Stage<'_> {
         let others = self.testnet.nodes();
         let mut others = others.iter().filter(|other| other.name() != node.name());
         let answer = others.find_map(|other| {
-            let checker = proof_checker(self.testnet.testnet.dir(), other).ok()?;
+            let checker = proof_checker(&Home::at(self.testnet.testnet.dir()), other).ok()?;
             get_records(&checker, other, SPACE, Some(height)).ok()
         });
         answer.map_or(found, Ok)

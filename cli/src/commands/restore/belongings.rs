@@ -5,7 +5,7 @@
 use super::RestoreArgs;
 use crate::{
     failure::{Failure, Result},
-    names::inherited::{self, AccountNames},
+    home::inherited::{self, AccountNames},
     nodes::credentials,
     testnet::Testnet,
 };

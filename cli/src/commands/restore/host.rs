@@ -4,7 +4,8 @@ use super::{RestoreArgs, belongings};
 use crate::{
     archives::restored::print,
     failure::{Failure, Result},
-    names::{inherited, typed::unknown_hex},
+    home::inherited,
+    names::typed::unknown_hex,
     nodes::{context::Context, remotes},
     setup::settings::{SettingsArgs, host_config},
     testnet::create::create_host,

@@ -12,7 +12,7 @@ use crate::{
         trust::TrustArgs,
     },
     failure::{Failure, Result},
-    names::inherited,
+    home::inherited,
     nodes::context::Context,
     setup::first_block::start_in_background,
     testnet::{
@@ -160,6 +160,7 @@ fn restore(context: &Context, args: &RestoreArgs) -> Result {
     // An incomplete testnet would only keep the command from being repeated.
     args.complete(context, &testnet, &mut report, &validator_keys)
         .inspect_err(|_| drop(testnet.wipe()))?;
+    context.dir.reload();
     start_in_background(context, &testnet).map_err(|failure| {
         let (failure, dir) = (failure.or_disk_full(), context.dir.display());
         let first = match &*failure.code {

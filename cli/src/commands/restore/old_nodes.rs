@@ -40,8 +40,8 @@ pub fn refuse_running_chain(context: &Context, args: &RestoreArgs, old: &Recover
     folders.retain(|folder| is_of_chain(folder, chain));
     let local = nodes_of(&folders).filter(|dir| is_of_chain(dir.path(), chain));
     // These may have lost their genesis or their settings.
-    let named = args.key_folders().into_iter().chain([context.dir.clone()]);
-    let named = named.map(NodeDir::new);
+    let named = args.key_folders().into_iter();
+    let named = named.chain([context.dir.to_path_buf()]).map(NodeDir::new);
     let named = named.filter(|dir| !dir.genesis_file().exists());
     refuse_running(&Vec::from_iter(
         local.chain(named).chain(args.source_nodes()),
@@ -79,7 +79,7 @@ fn nearby_folders(context: &Context, args: &RestoreArgs) -> BTreeSet<PathBuf> {
     let mut folders = args.key_folders();
     folders.extend(genesis.filter_map(|file| Some(file.parent()?.to_owned())));
     folders.extend(args.from.iter().map(PathBuf::from));
-    folders.extend([context.dir.clone(), DEFAULT_DIR.into()]);
+    folders.extend([context.dir.to_path_buf(), DEFAULT_DIR.into()]);
     folders.extend(std::env::var_os("TINTYPE_DIR").map(PathBuf::from));
     // A source may be a copy of a folder whose node runs on.
     let copies = args.source_nodes().into_iter();

@@ -4,7 +4,6 @@ use crate::{
     archives::{completeness::CompletenessArgs, download::NamedArchive, trust::TrustArgs},
     failure::{Exit, Failure, Result},
     nodes::context::Context,
-    testnet::Testnet,
 };
 use ::node::versions;
 use ledger::{light::Checkpoint, store::DirLock};
@@ -68,7 +67,7 @@ pub fn import(
     let dir = context.node_dir(node)?;
     // A testnet's node that lost its data gets the testnet's genesis when it starts.
     let genesis = dir.genesis().or_else(|error| {
-        let of_testnet = Testnet::at(&context.dir).genesis();
+        let of_testnet = context.dir.genesis();
         of_testnet.map_err(|_| Failure::from(error))
     })?;
     let chain = genesis.chain_id();
@@ -159,7 +158,7 @@ mod tests {
         std::fs::write(dir.genesis_file(), snapshot.genesis.to_json()).unwrap();
         let context = Context {
             out: Output::new(true),
-            dir: folder.path().to_owned(),
+            dir: crate::home::Home::at(folder.path()),
             dir_given: true,
             nodes: Vec::new(),
         };

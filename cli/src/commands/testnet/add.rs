@@ -121,6 +121,7 @@ pub fn run(context: &Context, args: &AddArgs) -> Result {
         true => create::add_validator_node(&testnet, name, sync, retention)?,
         false => (create::add_node(&testnet, name, sync, retention)?, None),
     };
+    context.dir.reload();
     let added = Vec::from_iter(sentry.iter().chain([&member]).cloned());
     args.memory.apply(&added)?;
     interrupt::set_unfinished(

@@ -172,6 +172,7 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
     let fork = |from| create_fork(context, &testnet, &plan, from, args);
     let undone = args.fork.as_deref().map(fork).transpose()?;
     let is_new = undone.is_some() || create::ensure_with(&testnet, &plan, &listed)?;
+    context.dir.reload();
     let new_base = args.base_port.filter(|_| !is_new);
     if let Some(base) = new_base {
         // Refused before any setting has changed.

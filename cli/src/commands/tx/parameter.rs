@@ -112,7 +112,7 @@ mod tests {
             let more = more.split(' ').map(str::to_owned).collect();
             let name = "block_bytes_max".to_owned();
             let value = "2048".to_owned();
-            let names = crate::names::Names::of("/nowhere".as_ref());
+            let names = crate::names::Names::of(&crate::home::Home::at("/nowhere"));
             ParameterArgs { name, value, more }.change(in_force, &mut TypedIdentities::new(&names))
         };
         let before = Parameters::default();

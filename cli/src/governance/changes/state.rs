@@ -10,7 +10,6 @@ use crate::{
     governance::trust::{checker_for, genesis_for},
     names::Names,
     nodes::context::Context,
-    testnet::Testnet,
 };
 use client::{Client, ProofChecker, api, get_entries, paths, query};
 use ledger::{
@@ -78,7 +77,7 @@ impl ChangeState {
         checker: &ProofChecker<'_>,
         height: Option<u64>,
     ) -> Result<Self> {
-        let genesis = Testnet::at(&context.dir).genesis().ok();
+        let genesis = context.dir.genesis().ok();
         Self::read(context, client, checker, genesis.as_ref(), height)
     }
 
@@ -290,7 +289,7 @@ pub fn validator_names(
     checker: &ProofChecker<'_>,
     answer: &api::Validators,
 ) -> Result<ValidatorNames> {
-    let genesis = Testnet::at(&context.dir).genesis().ok();
+    let genesis = context.dir.genesis().ok();
     Records::of(checker, client, &answer.state_proof)?.names(genesis.as_ref(), checker, answer)
 }
 

@@ -19,6 +19,7 @@ use crate::{
 };
 use client::{Client, ProofChecker, api, get_unit, paths};
 use ledger::{
+    genesis::Parameters,
     hash::{Address, ChainId, Hash},
     keys::{PublicKey, SecretKey},
     meaning::{FieldValue, Meaning},
@@ -62,8 +63,13 @@ impl Findings {
 impl Review<'_> {
     /// Says which accounts the operations create, and refuses what needs the user's consent.
     pub fn run(&self, operations: &[Operation]) -> Result<Findings> {
+        // Each recipient costs a request, so a list that is probably too long is measured first.
+        let is_long = operations.len() > Parameters::default().operations_max as usize;
+        if is_long {
+            self.refuse_excess(operations)?;
+        }
         let findings = self.inspect(operations)?;
-        if operations.len() > 1 && !findings.new_accounts.is_empty() {
+        if !is_long && operations.len() > 1 && !findings.new_accounts.is_empty() {
             self.refuse_excess(operations)?;
         }
         for address in &findings.new_accounts {

@@ -8,7 +8,7 @@ fn parse(text: &str) -> Result<Vec<Operation>> {
     parse_operations(
         text,
         Path::new("/nowhere"),
-        &mut TypedIdentities::new(&Names::of(Path::new("/nowhere"))),
+        &mut TypedIdentities::new(&Names::of(&crate::home::Home::at("/nowhere"))),
         true,
     )
 }
