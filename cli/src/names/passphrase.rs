@@ -73,9 +73,9 @@ pub fn choose(file: Option<&Path>) -> Result<Zeroizing<String>> {
 /// Spaces belong to a passphrase, as they do for OpenSSL's `-passin file:`.
 fn first_line(file: &Path) -> io::Result<Zeroizing<String>> {
     let named = |error| io::Error::other(format!("cannot read {}: {error}", file.display()));
-    let text = read_bytes(file, FILE_BYTES_MAX).and_then(decode_text);
-    let text = Zeroizing::new(text.map_err(named)?);
-    let line = text.trim_start_matches('\u{feff}').lines().next();
+    let bytes = Zeroizing::new(read_bytes(file, FILE_BYTES_MAX).map_err(named)?);
+    let text = Zeroizing::new(decode_text(&bytes).map_err(named)?);
+    let line = text.lines().next();
     Ok(Zeroizing::new(line.unwrap_or_default().to_owned()))
 }
 

@@ -18,7 +18,8 @@ pub fn read_token(context: &Context, file: &Path) -> Result<String> {
     if let Ok(key) = parse_key(&bytes) {
         Names::of(&context.dir).refuse_secret(&key)?;
     }
-    let text = decode_text(bytes).unwrap_or_default();
+    let text = decode_text(bytes)
+        .map_err(|why| Failure::usage(format!("{} is not an API token: {why}", file.display())))?;
     let token = text.trim();
     if !crate::nodes::credentials::is_token(token) || file.ends_with("key") {
         return Err(
