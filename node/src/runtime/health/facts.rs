@@ -7,7 +7,7 @@ use crate::{
         SignerFacts, diagnose,
     },
     replica::Alarm,
-    runtime::services::Services,
+    runtime::services::{Peers, Services},
 };
 use api_types::{Problem, ProblemKind, RemedyValidator, TestnetFault};
 use ledger::validators::Validator;
@@ -18,10 +18,10 @@ impl Health<'_> {
             node: NodeFacts::Running(Box::new(self.runtime_facts())),
             ..Facts::default()
         };
-        if let Some(faults) = &self.services.faults {
+        if let Some(faults) = &self.peers.faults {
             facts.injected = faults.active();
         }
-        if self.services.diagnostics.is_replaced() {
+        if self.monitor.diagnostics.is_replaced() {
             let text = "a restore has replaced this node's chain, and has taken over its key";
             facts
                 .folder
@@ -33,20 +33,16 @@ impl Health<'_> {
     fn runtime_facts(&self) -> RuntimeFacts {
         let services = self.services;
         let Services {
-            id,
-            chain,
-            replica,
-            alarms,
-            diagnostics,
-            ..
+            id, chain, replica, ..
         } = services;
+        let (alarms, diagnostics) = (&self.monitor.alarms, &self.monitor.diagnostics);
         let lost_blocks = self.lost_blocks();
         let is_stalled = chain.stalled().is_some() && chain.highest_certified() <= self.tip.height;
         let waiting = self
             .waiting_for()
             .filter(|waiting| waiting.height > self.tip.height);
         let not_voting = self.not_voting_alarm().map(|alarm| alarm.to_string());
-        let witness = services.network.witness_of_shared_key();
+        let witness = self.peers.network.witness_of_shared_key();
         RuntimeFacts {
             node_key: Some(id.node_key),
             is_validator: self.tip.is_validator(&id.public_key),
@@ -58,7 +54,7 @@ impl Health<'_> {
             last_block_time: self.tip.head.as_ref().map(|head| head.header.time),
             network: self.observations(),
             key_shared_at: witness
-                .map(|peer| alarms.label_of(&services.network.key_of(peer).address())),
+                .map(|peer| alarms.label_of(&self.peers.network.key_of(peer).address())),
 
             needs_upgrade: alarms.needs_upgrade(),
             went_back: diagnostics.went_back().map(|proof| proof.to_string()),
@@ -66,7 +62,8 @@ impl Health<'_> {
             is_stalled,
             stalled_height: replica.waiting_for().map(|waiting| waiting.height),
             waiting_for: waiting.map(|waiting| self.text_of(&waiting)),
-            absent_validators: services
+            absent_validators: self
+                .monitor
                 .absence
                 .alarms()
                 .iter()
@@ -93,7 +90,7 @@ impl Health<'_> {
                 .collect(),
             block_in_future: self.block_in_future(),
             is_clock_confirmed: diagnostics.clocks.confirm_own(),
-            failing_jobs: services.jobs.failing(),
+            failing_jobs: self.monitor.jobs.failing(),
             is_backfilling: self.is_backfilling(),
             has_unsaved_state: has_unsaved_state(chain, &services.snapshots),
         }
@@ -101,20 +98,20 @@ impl Health<'_> {
 
     pub(super) fn observations(&self) -> Observations {
         let Services {
-            id,
+            id, chain, replica, ..
+        } = self.services;
+        let Peers {
             network,
-            chain,
-            replica,
             heads,
             sync_status,
-            diagnostics,
             ..
-        } = self.services;
+        } = self.peers;
+        let diagnostics = &self.monitor.diagnostics;
         let next = self.tip.height.next();
         let executes_blocks = replica.is_running();
         let waits_for_blocks = executes_blocks
             && sync_status.snapshot_progress().is_none()
-            && !self.services.driver.is_downloading()
+            && !self.peers.driver.is_downloading()
             && chain.stalled().is_some();
         let is_own = |validator: &Validator| validator.public_key == id.public_key;
         let refused_key = network.is_refused().then_some(id.node_key);
@@ -129,7 +126,7 @@ impl Health<'_> {
             undialable: if diagnostics.had_peer() {
                 None
             } else {
-                self.services.directory.why_no_peer()
+                self.peers.directory.why_no_peer()
             },
             is_partitioned: self.is_partitioned(),
             is_sole_validator: self.tip.next_validators.iter().all(is_own),
@@ -144,20 +141,20 @@ impl Health<'_> {
     }
 
     fn is_partitioned(&self) -> bool {
-        let mut faults = self.services.faults.iter().flat_map(|all| all.active());
+        let mut faults = self.peers.faults.iter().flat_map(|all| all.active());
         faults.any(|fault| matches!(fault, TestnetFault::Partition(_)))
     }
 
     fn is_backfilling(&self) -> bool {
         let own = self.services.chain.first_block();
         let wanted = own.and_then(|first| first.previous());
-        self.services.backfill.is_some()
-            && wanted.is_some_and(|height| self.services.heads.has_block(height))
+        self.peers.backfill.is_some()
+            && wanted.is_some_and(|height| self.peers.heads.has_block(height))
     }
 
     fn named_validators(&self) -> Vec<RemedyValidator> {
         let named = |one: &Validator| {
-            let name = self.services.alarms.name_of(&one.address);
+            let name = self.monitor.alarms.name_of(&one.address);
             let name = name.unwrap_or_else(|| format!("validator-{:.8}", one.address));
             RemedyValidator {
                 name,

@@ -18,24 +18,21 @@ impl Health<'_> {
         let state = self.services.state();
         let genesis = &self.services.id.genesis;
         if let Some(Ok(names)) = state.as_ref().map(|state| state.validator_names(genesis)) {
-            self.services.alarms.set_names(names);
+            self.monitor.alarms.set_names(names);
         }
         let tip = state.and_then(|state| self.followed_tip(&state));
-        self.services
+        self.monitor
             .absence
-            .check(tip.as_ref(), &self.services.alarms);
+            .check(tip.as_ref(), &self.monitor.alarms);
     }
 
     /// `None` if this node is behind, or cannot tell whether it is.
     fn followed_tip(&self, state: &StateView) -> Option<ChainTip> {
         let Services {
-            id,
-            network,
-            chain,
-            replica,
-            diagnostics,
-            ..
+            id, chain, replica, ..
         } = self.services;
+        let network = &self.peers.network;
+        let diagnostics = &self.monitor.diagnostics;
         let validators = state.entry::<ValidatorSets>(&()).ok()??.next;
         let own = validators.get(&id.public_key.address());
         let decides_alone = own.is_some_and(|own| validators.is_quorum(own.power));
@@ -45,11 +42,11 @@ impl Health<'_> {
         let follows = !is_behind
             && (decides_alone || !network.peers().is_empty())
             && diagnostics.went_back().is_none()
-            && self.services.alarms.needs_upgrade().is_none();
+            && self.monitor.alarms.needs_upgrade().is_none();
         follows.then(|| ChainTip {
             height: state.height().max(chain.highest_certified()),
             is_voting: replica.is_voting(),
-            spare_over_links: self.services.directory.spare_over_links(),
+            spare_over_links: self.peers.directory.spare_over_links(),
             validators,
         })
     }
@@ -64,22 +61,23 @@ impl Health<'_> {
             transactions_total: self.tip.transactions_total,
             attestations_agreed: services.chain.attestations_agreed(),
             highest_certified: services.chain.highest_certified(),
-            jobs_failing: services.jobs.problems().len(),
+            jobs_failing: self.monitor.jobs.problems().len(),
             clocks_wrong: self.wrong_clocks().len(),
             double_signers: self.double_signers().len(),
             roots_differing: self.differing_roots().len(),
-            links_saturated: services
+            links_saturated: self
+                .peers
                 .driver
                 .read(|core, now| core.saturated_links(now))
                 .len(),
-            sent: services.driver.sent().0,
+            sent: self.peers.driver.sent().0,
             gossip_backlog: services.replica.held_count(),
             snapshots: services.snapshots.figures(),
-            network: services.network.metrics(),
-            disk: &services.disk.usage(),
-            alarms: &self.services.alarms,
-            absence: &self.services.absence,
-            instruments: &self.services.instruments,
+            network: self.peers.network.metrics(),
+            disk: &self.monitor.disk.usage(),
+            alarms: &self.monitor.alarms,
+            absence: &self.monitor.absence,
+            instruments: &self.monitor.instruments,
         })
     }
 }

@@ -19,7 +19,7 @@ use super::{
         clocks::block_in_future,
         jobs::{Job, Jobs},
     },
-    services::Services,
+    services::{Monitor, Peers, Services},
     storage::recovery::damage::Hole,
     threads::{clock::now, limit},
 };
@@ -50,14 +50,14 @@ pub async fn watch(services: &Services) -> Infallible {
     let mut has_warned_of_budget = false;
     loop {
         tokio::time::sleep(CHECK_EVERY).await;
-        check_threads(&services.jobs);
+        check_threads(&services.monitor.jobs);
         let health = Health::of(services);
         if !has_warned_of_budget && let Some(why) = health.budget_too_small() {
             tracing::warn!("{why}");
             has_warned_of_budget = true;
         }
         let head = services.head().map(|head| head.certificate.block);
-        services.diagnostics.record_own_head(head);
+        services.monitor.diagnostics.record_own_head(head);
         health.check_absence();
         health.check();
     }
@@ -71,14 +71,15 @@ fn check_threads(jobs: &Jobs) {
 
 /// Repeats the failed writes whose owners would otherwise wait for new data, which may never come.
 fn retry_failed_writes(services: &Services) {
-    if services.jobs.is_failing(Job::StoreAccepted) {
+    let (monitor, intake) = (&services.monitor, &services.intake);
+    if monitor.jobs.is_failing(Job::StoreAccepted) {
         // The result goes to the job.
-        let _ = services.transactions.store(services.chain.latest(), &[]);
+        let _ = intake.transactions.store(services.chain.latest(), &[]);
     }
-    if services.jobs.is_failing(Job::StoreApprovals) {
-        services.upgrades.save_again();
+    if monitor.jobs.is_failing(Job::StoreApprovals) {
+        intake.upgrades.save_again();
     }
-    services.evidence.store_again();
+    monitor.evidence.store_again();
 }
 
 /// Notices what the operator does to the folder, until the task is aborted.
@@ -92,15 +93,15 @@ pub async fn watch_folder(services: &Arc<Services>, mut files: StartFiles) {
         let shared = Arc::clone(services);
         // On a blocking thread, so that a slow disk does not hold up the network.
         let checked = tasks::spawn_blocking(move || {
-            files.check(&shared.id, &shared.jobs);
-            shared
-                .diagnostics
-                .set_replaced(files.dir.replaced().exists());
+            let monitor = &shared.monitor;
+            files.check(&shared.id, &monitor.jobs);
+            let is_replaced = files.dir.replaced().exists();
+            monitor.diagnostics.set_replaced(is_replaced);
             // A node whose snapshot was damaged, too, has a worse problem.
-            if shared.diagnostics.lost_up_to <= Some(shared.chain.latest()) {
-                Hole::check(&files.dir, shared.chain.first_block(), &shared.jobs);
+            if monitor.diagnostics.lost_up_to <= Some(shared.chain.latest()) {
+                Hole::check(&files.dir, shared.chain.first_block(), &monitor.jobs);
             }
-            shared.evidence.refresh(&shared.absence.validators());
+            monitor.evidence.refresh(&monitor.absence.validators());
             if is_retry_due {
                 retry_failed_writes(&shared);
             }
@@ -108,7 +109,7 @@ pub async fn watch_folder(services: &Arc<Services>, mut files: StartFiles) {
         });
         match checked.await {
             Ok(same) => files = same,
-            Err(error) => return services.jobs.fails(Job::Thread("folder"), error),
+            Err(error) => return services.monitor.jobs.fails(Job::Thread("folder"), error),
         }
         saving::save_state_after_damage(&services.chain, &services.snapshots).await;
         tokio::time::sleep(CHECK_EVERY).await;
@@ -118,6 +119,8 @@ pub async fn watch_folder(services: &Arc<Services>, mut files: StartFiles) {
 /// Reads what the owners of a node's state know about its health, at one height.
 pub struct Health<'a> {
     services: &'a Services,
+    monitor: &'a Monitor,
+    peers: &'a Peers,
     tip: Arc<Tip>,
 }
 
@@ -127,13 +130,18 @@ impl<'a> Health<'a> {
     }
 
     pub const fn at(services: &'a Services, tip: Arc<Tip>) -> Self {
-        Self { services, tip }
+        Self {
+            services,
+            monitor: &services.monitor,
+            peers: &services.peers,
+            tip,
+        }
     }
 
     /// Why this node disagrees with the chain. On an abandoned branch that is no fault of its own.
     pub fn diverged(&self) -> Option<String> {
-        let went_back = self.services.diagnostics.went_back();
-        self.services
+        let went_back = self.monitor.diagnostics.went_back();
+        self.monitor
             .alarms
             .diverged()
             .filter(|_| went_back.is_none())
@@ -142,7 +150,7 @@ impl<'a> Health<'a> {
     /// Says so if this node has lost its last blocks, and no peer shows them. Its state is then
     /// older than what it has confirmed.
     pub fn lost_blocks(&self) -> Option<String> {
-        let last = self.services.diagnostics.lost_up_to?;
+        let last = self.monitor.diagnostics.lost_up_to?;
         let known = self.tip.height.max(self.services.chain.highest_certified());
         (known < last && self.services.spaces.is_none()).then(|| {
             let first = known.next();
@@ -152,7 +160,7 @@ impl<'a> Health<'a> {
 
     /// Logs a new obstacle. Raises an alarm as long as this validator does not vote, its votes do not count, or no block becomes final.
     fn check(&self) {
-        if self.services.alarms.needs_upgrade().is_some() || self.diverged().is_some() {
+        if self.monitor.alarms.needs_upgrade().is_some() || self.diverged().is_some() {
             return;
         }
         for alarm in self
@@ -161,14 +169,14 @@ impl<'a> Health<'a> {
             .chain(self.not_voting_alarm())
             .chain(self.wrong_clocks())
         {
-            self.services.alarms.raise(alarm);
+            self.monitor.alarms.raise(alarm);
         }
-        let obstacle = match self.services.diagnostics.went_back() {
+        let obstacle = match self.monitor.diagnostics.went_back() {
             Some(proof) => Some(proof.to_string()),
             None => obstacle(&self.observations()),
         };
         {
-            let mut logged = lock(&self.services.diagnostics.logged_obstacle);
+            let mut logged = lock(&self.monitor.diagnostics.logged_obstacle);
             if *logged != obstacle
                 && let Some(obstacle) = &obstacle
             {
@@ -180,7 +188,7 @@ impl<'a> Health<'a> {
             return;
         };
         let height = waiting.height;
-        self.services.alarms.raise(match obstacle {
+        self.monitor.alarms.raise(match obstacle {
             Some(why) => Alarm::CannotFollow { height, why },
             None => Alarm::Stalled {
                 height,
@@ -193,7 +201,7 @@ impl<'a> Health<'a> {
     fn waiting_for(&self) -> Option<WaitingFor> {
         let waiting = self.services.replica.waiting_for()?;
         let is_decided = self.services.chain.highest_certified() >= waiting.height;
-        (!is_decided || !self.services.driver.is_downloading()).then_some(waiting)
+        (!is_decided || !self.peers.driver.is_downloading()).then_some(waiting)
     }
 
     /// Says how long this node still waits for the time of the genesis, if it does.
@@ -224,21 +232,21 @@ impl<'a> Health<'a> {
     }
 
     fn text_of(&self, waiting: &WaitingFor) -> String {
-        stalled::text(waiting, |validator| self.services.alarms.name_of(validator))
+        stalled::text(waiting, |validator| self.monitor.alarms.name_of(validator))
     }
 
     fn double_signers(&self) -> Vec<String> {
         let own = self.services.id.public_key.address();
-        let name = |validator: &Address| self.services.alarms.label_of(validator);
-        self.services.evidence.problems(Some(own), name)
+        let name = |validator: &Address| self.monitor.alarms.label_of(validator);
+        self.monitor.evidence.problems(Some(own), name)
     }
 
     fn differing_roots(&self) -> Vec<Problem> {
         let mut differing = self.services.chain.differing_validators();
         // A node that has diverged differs from all, and would blame healthy validators.
-        differing.retain(|_| self.services.alarms.diverged().is_none());
+        differing.retain(|_| self.monitor.alarms.diverged().is_none());
         let problem = |(key, height): (PublicKey, Height)| {
-            let name = self.services.alarms.label_of(&key.address());
+            let name = self.monitor.alarms.label_of(&key.address());
             let text = format!("validator {name} has signed another state root at height {height}");
             Problem::new(ProblemKind::RootDiffers, text).about(key.address(), height)
         };
@@ -248,11 +256,8 @@ impl<'a> Health<'a> {
     fn differing_clocks(&self) -> Vec<(Address, String)> {
         let own = self.services.id.public_key.address();
         let validators = &self.tip.next_validators;
-        let name = |validator: &Address| self.services.alarms.label_of(validator);
-        self.services
-            .diagnostics
-            .clocks
-            .wrong(own, validators, name)
+        let name = |validator: &Address| self.monitor.alarms.label_of(validator);
+        self.monitor.diagnostics.clocks.wrong(own, validators, name)
     }
 
     fn block_in_future(&self) -> Option<String> {
@@ -276,7 +281,7 @@ impl<'a> Health<'a> {
 
     fn votes_missing(&self) -> Option<Alarm> {
         let votes = self.services.replica.is_voting();
-        votes.then(|| self.services.vote_inclusion.alarm())?
+        votes.then(|| self.monitor.vote_inclusion.alarm())?
     }
 
     /// Returned if this validator has followed the chain for a long time without voting.
@@ -285,7 +290,7 @@ impl<'a> Health<'a> {
         // A node that is catching up cannot know yet whether it may vote.
         let is_catching_up = self.services.progress_from(self.tip.height).is_some();
         let why = replica.why_not_voting().filter(|_| !is_catching_up);
-        let mut since = lock(&self.services.diagnostics.not_voting_since);
+        let mut since = lock(&self.monitor.diagnostics.not_voting_since);
         let Some(why) = why else {
             *since = None;
             return None;

@@ -2,21 +2,15 @@
 
 use super::Health;
 use crate::runtime::{
-    lock,
-    monitoring::diagnostics::TrustCheck,
-    services::{Services, backfill_status::BackfillPhase},
+    lock, monitoring::diagnostics::TrustCheck, services::backfill_status::BackfillPhase,
 };
 use p2p::PEER_PROTOCOL;
 
 impl Health<'_> {
     /// One sentence each.
     pub fn notices(&self) -> Vec<String> {
-        let Services {
-            chain,
-            directory,
-            driver,
-            ..
-        } = self.services;
+        let chain = &self.services.chain;
+        let (directory, driver) = (&self.peers.directory, &self.peers.driver);
         let mut notices = directory.address_notices();
         notices.extend(self.saturated_links());
         if driver.is_downloading() && chain.stalled().is_some() {
@@ -29,18 +23,19 @@ impl Health<'_> {
     }
 
     fn outdated_peer(&self) -> Option<String> {
-        let (peer, software) = self.services.network.outdated_peer()?;
-        let address = self.services.network.key_of(peer).address();
+        let (peer, software) = self.peers.network.outdated_peer()?;
+        let address = self.peers.network.key_of(peer).address();
         Some(format!(
             "this node refuses the peer {}, whose release {} lacks peer protocol {PEER_PROTOCOL}: \
              upgrade that node",
-            self.services.alarms.label_of(&address),
+            self.monitor.alarms.label_of(&address),
             software.version
         ))
     }
 
     fn saturated_links(&self) -> Option<String> {
-        let Services { alarms, driver, .. } = self.services;
+        let driver = &self.peers.driver;
+        let alarms = &self.monitor.alarms;
         let saturated = driver.read(|core, now| core.saturated_links(now));
         let names = saturated
             .iter()
@@ -59,9 +54,8 @@ impl Health<'_> {
     /// Blocks that all peers have pruned are worth a notice only if they leave a gap after a jump
     /// to a snapshot, which keeps the node from serving older blocks that it has.
     fn older_blocks(&self) -> Option<String> {
-        let Services {
-            chain, backfill, ..
-        } = self.services;
+        let chain = &self.services.chain;
+        let backfill = &self.peers.backfill;
         let first = chain
             .first_block()
             .unwrap_or_else(|| self.tip.height.next());
@@ -98,7 +92,7 @@ impl Health<'_> {
     }
 
     fn unchecked_trust(&self) -> Option<String> {
-        let TrustCheck::Missed(checkpoint) = *lock(&self.services.diagnostics.trust_check) else {
+        let TrustCheck::Missed(checkpoint) = *lock(&self.monitor.diagnostics.trust_check) else {
             return None;
         };
         Some(format!(

@@ -75,7 +75,8 @@ async fn node() -> Node {
     let mut services = opened.services;
     services.replica.set_running();
     let started = Instant::now() - Duration::from_secs(60);
-    Arc::get_mut(&mut services).unwrap().diagnostics = Diagnostics::open(dir.went_back(), started);
+    Arc::get_mut(&mut services).unwrap().monitor.diagnostics =
+        Diagnostics::open(dir.went_back(), started);
     Node {
         _folder: folder,
         events: services.events.subscribe(),
@@ -113,9 +114,8 @@ impl Node {
             }],
             evidence: None,
         };
-        let Services {
-            id, chain, heads, ..
-        } = &*self.services;
+        let (id, chain) = (&self.services.id, &self.services.chain);
+        let heads = &self.services.peers.heads;
         assert!(check_head(chain, &id.chain_id, &head));
         chain.record_certified(&head);
         heads.record(self.peer, status);
@@ -124,7 +124,10 @@ impl Node {
     /// A peer shows evidence of double signing.
     fn store_evidence(&self, evidence: &[u8]) -> Result<(), replica::evidence::InvalidEvidence> {
         let Services { id, chain, .. } = &*self.services;
-        let (folder, alarms) = (&self.services.evidence, &self.services.alarms);
+        let (folder, alarms) = (
+            &self.services.monitor.evidence,
+            &self.services.monitor.alarms,
+        );
         folder.store_from_peer(evidence, Height::GENESIS, chain, id.chain_id, alarms)
     }
 
@@ -174,10 +177,13 @@ async fn the_alarm_is_raised_as_long_as_the_chain_stands_still() {
     node.wait_for(None);
     node.wait_for(waiting.clone());
     assert_eq!(node.alarms(), [""; 0]);
-    node.services.alarms.forget_recent();
+    node.services.monitor.alarms.forget_recent();
     node.wait_for(waiting);
     assert_eq!(node.alarms(), ["stands_still"]);
-    assert_eq!(node.services.alarms.totals().values().sum::<u64>(), 2);
+    assert_eq!(
+        node.services.monitor.alarms.totals().values().sum::<u64>(),
+        2
+    );
 }
 
 /// For a minute, one block a second comes without this validator's vote.
@@ -192,7 +198,7 @@ async fn a_validator_whose_votes_do_not_count_reports_it() {
     node.services.replica.set_voting(true);
     for second in 0..60 {
         let now = begun + Duration::from_secs(second);
-        let votes = &node.services.vote_inclusion;
+        let votes = &node.services.monitor.vote_inclusion;
         votes.record(&parent.block.header, None, true, now);
         votes.record(&block.block.header, Some(&parent.certificate), true, now);
     }
@@ -205,8 +211,8 @@ async fn a_validator_whose_votes_do_not_count_reports_it() {
     );
 
     // It is only slow if another validator gets its votes.
-    assert!(node.services.vote_inclusion.is_in_doubt());
-    node.services.vote_inclusion.record_heard();
+    assert!(node.services.monitor.vote_inclusion.is_in_doubt());
+    node.services.monitor.vote_inclusion.record_heard();
     assert_eq!(node.health().diagnosis().problems, []);
 }
 
@@ -221,7 +227,7 @@ async fn a_wiped_validator_that_cannot_vote_reports_what_it_needs() {
     node.health().check();
     assert_eq!(node.alarms(), [""; 0], "it may vote in a moment");
     let begun = Instant::now() - NOT_VOTING_MIN;
-    *lock(&node.services.diagnostics.not_voting_since) = Some(begun);
+    *lock(&node.services.monitor.diagnostics.not_voting_since) = Some(begun);
     node.health().check();
     assert_eq!(node.alarms(), ["not_voting"]);
     let problems = messages(&node.health());
@@ -309,13 +315,13 @@ async fn a_validator_with_another_root_is_a_problem_until_it_agrees() {
     let validator = services.id.genesis.validators[0].public_key;
     for (height, attested, problems) in [(2, 9, 1), (3, 1, 0)] {
         let (height, root) = (Height(height), StateRoot([attested; 32]));
-        chain.record_own_root(height, StateRoot([1; 32]), &services.alarms);
+        chain.record_own_root(height, StateRoot([1; 32]), &services.monitor.alarms);
         let attestation = Attestation {
             claim: AttestedRoot { height, root },
             node: validator,
             signature: Signature([0; 64]),
         };
-        chain.record_attestation(attestation, &services.alarms);
+        chain.record_attestation(attestation, &services.monitor.alarms);
         let mut found = node.health().diagnosis().problems;
         found.retain(|one| one.kind == ProblemKind::RootDiffers);
         assert_eq!(found.len(), problems, "{found:?}");
@@ -340,14 +346,14 @@ async fn a_peers_proof_of_double_signing_is_checked_and_passed_on() {
     let forged = proof(&SecretKey::from_seed([9; 32]));
     assert!(node.store_evidence(&forged).is_err());
     assert!(node.store_evidence(b"nonsense").is_err());
-    assert_eq!(node.services.evidence.newest(), None);
+    assert_eq!(node.services.monitor.evidence.newest(), None);
 
     let proof = proof(&validator);
     for _ in 0..2 {
         assert_eq!(node.store_evidence(&proof), Ok(()));
     }
     assert_eq!(node.alarms(), ["equivocation"]);
-    let shown = node.services.evidence.newest();
+    let shown = node.services.monitor.evidence.newest();
     assert_eq!(shown, Some(proof));
     let problems = messages(&node.health());
     assert!(problems.contains("two conflicting messages"), "{problems}");

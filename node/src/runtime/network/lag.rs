@@ -32,7 +32,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 impl Services {
     /// Whether the last block looks old, and the peers have not yet been asked for a later one.
     pub fn may_lag_with_peers(&self, tip: &Tip) -> bool {
-        let has_asked = &self.diagnostics.has_asked_about_lag;
+        let has_asked = &self.monitor.diagnostics.has_asked_about_lag;
         !has_asked.load(Ordering::Relaxed) && age_of(tip) > AGE_MAX
     }
 }
@@ -56,14 +56,14 @@ pub async fn watch(services: &Services) -> Infallible {
         };
         // Beside a quorum, a late block usually means slow processors, and requests would add load.
         let is_overdue = age > services.chain.idle.saturating_add(AGE_MAX)
-            && !services.driver.read(|core, _| core.reaches_quorum());
+            && !services.peers.driver.read(|core, _| core.reaches_quorum());
         let is_due = asked_at != height
             || is_overdue
             || rounds < ROUNDS_UNTIL_READY
             || rounds.is_multiple_of(ROUNDS_PER_REPEAT);
         if gets_blocks && age > AGE_MAX && is_due {
             asked_at = height;
-            let peers = services.heads.all();
+            let peers = services.peers.heads.all();
             turn = (turn + PEERS_PER_ROUND) % peers.len().max(1);
             let asked = peers.iter().cycle().skip(turn);
             let asked = asked.take(PEERS_PER_ROUND.min(peers.len()));
@@ -71,7 +71,7 @@ pub async fn watch(services: &Services) -> Infallible {
             let _ = tokio::time::timeout(ANSWER_TIMEOUT, answers).await;
         }
         rounds = if gets_blocks { rounds + 1 } else { 0 };
-        let has_asked = &services.diagnostics.has_asked_about_lag;
+        let has_asked = &services.monitor.diagnostics.has_asked_about_lag;
         has_asked.store(rounds >= ROUNDS_UNTIL_READY, Ordering::Relaxed);
     }
 }
@@ -80,13 +80,14 @@ async fn ask(services: &Services, peer: Peer) {
     let request = Request::Light {
         height: HIGHEST_KNOWN,
     };
-    let Ok(Response::Light(Some(payload))) = services.network.request(peer, request).await else {
+    let Ok(Response::Light(Some(payload))) = services.peers.network.request(peer, request).await
+    else {
         return;
     };
     let chain = &services.chain;
     if let Ok(head) = codec::decode::<CertifiedHeader>(&payload.0, HEAD_BYTES_MAX)
         && head.header.height > chain.highest_certified()
-        && !is_abandoned(&head.header, chain, &services.branches)
+        && !is_abandoned(&head.header, chain, &services.peers.branches)
         && check_head(chain, &services.id.chain_id, &head)
     {
         chain.record_certified(&head);

@@ -5,26 +5,18 @@
 
 use crate::{
     handle::TransactionStatus,
-    runtime::{
-        chain_view::ChainView,
-        services::{driver::NetworkDriver, replica_handle::ReplicaHandle},
-        snapshots::SnapshotService,
-        transactions::{
-            TransactionTracker,
-            pictured::{CommittedReport, PicturedBodies},
-        },
-    },
+    runtime::{services::Services, transactions::pictured::CommittedReport},
     tasks::spawn_blocking,
 };
 use futures_util::{StreamExt, stream};
 use ledger::{
-    hash::{ChainId, TxId},
+    hash::TxId,
     picture::TxIdPrefix,
     transaction::{SignedTransaction, VerifiedTransaction, verify_batch},
     units::Height,
 };
 use node_network::Wanted;
-use p2p::{BODIES_ASKED_MAX, Network, Peer, Response};
+use p2p::{BODIES_ASKED_MAX, Peer, Response};
 use std::{collections::BTreeSet, convert::Infallible, sync::Arc, time::Duration};
 use tokio::time::sleep;
 
@@ -44,176 +36,170 @@ const OTHER_PEERS_MAX: usize = 3;
 /// A node that is further behind than this finds most transactions in the next blocks.
 const BLOCKS_BEHIND_MAX: u64 = 100;
 
-pub struct PictureKeeper {
-    pub chain_id: ChainId,
-    pub network: Network,
-    pub replica: ReplicaHandle,
-    pub driver: Arc<NetworkDriver>,
-    pub chain: Arc<ChainView>,
-    pub pictured: Arc<PicturedBodies>,
-    // Dropped last, as in `Services`: the next run opens the folder when their threads have ended.
-    pub snapshots: Arc<SnapshotService>,
-    pub transactions: Arc<TransactionTracker>,
+/// Runs until the future is dropped.
+pub async fn keep(services: &Arc<Services>) -> Infallible {
+    tokio::select! {
+        never = fetch_all(services) => never,
+        never = save(services) => never,
+    }
 }
 
-impl PictureKeeper {
-    /// Runs until the future is dropped.
-    pub async fn keep(self: Arc<Self>) -> Infallible {
-        tokio::select! {
-            never = self.fetch_all() => never,
-            never = self.save() => never,
-        }
+async fn save(services: &Arc<Services>) -> Infallible {
+    loop {
+        services.intake.pictured.is_unsaved().await;
+        sleep(CHECK_EVERY).await;
+        let shared = Arc::clone(services);
+        let save = move || {
+            let oldest = shared.snapshots.oldest_height();
+            shared.intake.pictured.save(oldest)
+        };
+        let _ = spawn_blocking(save).await;
     }
+}
 
-    async fn save(self: &Arc<Self>) -> Infallible {
-        loop {
-            self.pictured.is_unsaved().await;
-            sleep(CHECK_EVERY).await;
-            let shared = Arc::clone(self);
-            let _ = spawn_blocking(move || shared.pictured.save(shared.snapshots.oldest_height()))
+async fn fetch_all(services: &Arc<Services>) -> Infallible {
+    loop {
+        services.intake.pictured.has_reports().await;
+        sleep(CHECK_EVERY).await;
+        let reports = services.intake.pictured.take_reports();
+        if services.chain.highest_certified() <= services.chain.latest().after(BLOCKS_BEHIND_MAX) {
+            let fetch = |report| async {
+                fetch_page(services, Arc::new(report)).await;
+            };
+            stream::iter(reports)
+                .for_each_concurrent(PAGES_AT_ONCE, fetch)
                 .await;
         }
     }
+}
 
-    async fn fetch_all(self: &Arc<Self>) -> Infallible {
-        loop {
-            self.pictured.has_reports().await;
-            sleep(CHECK_EVERY).await;
-            let reports = self.pictured.take_reports();
-            if self.chain.highest_certified() <= self.chain.latest().after(BLOCKS_BEHIND_MAX) {
-                let fetch = |report| async {
-                    self.fetch_page(Arc::new(report)).await;
-                };
-                stream::iter(reports)
-                    .for_each_concurrent(PAGES_AT_ONCE, fetch)
-                    .await;
-            }
-        }
+/// The ids on a page that neither waited here nor are in a block.
+fn lacking(services: &Services, (page, own): &CommittedReport) -> Option<BTreeSet<TxId>> {
+    let report = page.report()?;
+    let is_committed = |id: &TxId| {
+        matches!(
+            services.intake.transactions.status(id),
+            TransactionStatus::Committed(_)
+        )
+    };
+    let ids = report.from_clients.iter().chain(&report.from_other_nodes);
+    let ids = ids.filter(|id| !own.contains(&TxIdPrefix::from(*id)) && !is_committed(id));
+    let prefixes = report.from_validators.iter().filter(|prefix| {
+        !own.contains(prefix) && services.chain.transaction_id(&prefix.to_string()).is_err()
+    });
+    let padded = prefixes.map(TxIdPrefix::padded);
+    Some(ids.copied().chain(padded).collect())
+}
+
+/// The ids on a page whose transactions this node has nowhere. Keeps the other ones.
+async fn wanted(services: &Arc<Services>, report: &Arc<CommittedReport>) -> Option<BTreeSet<TxId>> {
+    let height = report.0.report()?.height;
+    let shared = Arc::clone(services);
+    let report = Arc::clone(report);
+    let mut wanted = spawn_blocking(move || lacking(&shared, &report))
+        .await
+        .ok()??;
+    let ids = Vec::from_iter(wanted.iter().copied());
+    keep_wanted(
+        services,
+        height,
+        &mut wanted,
+        services.intake.pictured.get(&ids),
+    );
+    if !wanted.is_empty() {
+        let pending = services.replica.transactions(ids, false).await;
+        keep_wanted(services, height, &mut wanted, pending);
     }
+    Some(wanted)
+}
 
-    /// The ids on a page that neither waited here nor are in a block.
-    fn lacking(&self, (page, own): &CommittedReport) -> Option<BTreeSet<TxId>> {
-        let report = page.report()?;
-        let is_committed = |id: &TxId| {
-            matches!(
-                self.transactions.status(id),
-                TransactionStatus::Committed(_)
-            )
+/// Like [`wanted`], once envelopes bring no more of them.
+async fn wanted_after_envelopes(
+    services: &Arc<Services>,
+    report: &Arc<CommittedReport>,
+) -> Option<BTreeSet<TxId>> {
+    let mut missing = wanted(services, report).await?;
+    let mut idle_checks = 0;
+    for _ in 0..CHECKS_MAX {
+        let has_backlog = services.peers.driver.read(|core, _| core.expects_backlog());
+        if missing.is_empty() || !has_backlog || idle_checks == IDLE_CHECKS_MAX {
+            break;
+        }
+        sleep(AWAIT_ENVELOPES_EVERY).await;
+        let before = std::mem::replace(&mut missing, wanted(services, report).await?);
+        idle_checks = if missing.len() < before.len() {
+            0
+        } else {
+            idle_checks + 1
         };
-        let ids = report.from_clients.iter().chain(&report.from_other_nodes);
-        let ids = ids.filter(|id| !own.contains(&TxIdPrefix::from(*id)) && !is_committed(id));
-        let prefixes = report.from_validators.iter().filter(|prefix| {
-            !own.contains(prefix) && self.chain.transaction_id(&prefix.to_string()).is_err()
-        });
-        let padded = prefixes.map(TxIdPrefix::padded);
-        Some(ids.copied().chain(padded).collect())
     }
+    Some(missing)
+}
 
-    /// The ids on a page whose transactions this node has nowhere. Keeps the other ones.
-    async fn wanted(self: &Arc<Self>, report: &Arc<CommittedReport>) -> Option<BTreeSet<TxId>> {
-        let height = report.0.report()?.height;
-        let shared = Arc::clone(self);
-        let report = Arc::clone(report);
-        let mut wanted = spawn_blocking(move || shared.lacking(&report))
-            .await
-            .ok()??;
-        let ids = Vec::from_iter(wanted.iter().copied());
-        self.keep_wanted(height, &mut wanted, self.pictured.get(&ids));
-        if !wanted.is_empty() {
-            let pending = self.replica.transactions(ids, false).await;
-            self.keep_wanted(height, &mut wanted, pending);
-        }
-        Some(wanted)
-    }
-
-    /// Like [`Self::wanted`], once envelopes bring no more of them.
-    async fn wanted_after_envelopes(
-        self: &Arc<Self>,
-        report: &Arc<CommittedReport>,
-    ) -> Option<BTreeSet<TxId>> {
-        let mut missing = self.wanted(report).await?;
-        let mut idle_checks = 0;
-        for _ in 0..CHECKS_MAX {
-            let has_backlog = self.driver.read(|core, _| core.expects_backlog());
-            if missing.is_empty() || !has_backlog || idle_checks == IDLE_CHECKS_MAX {
+async fn fetch_page(services: &Arc<Services>, report: Arc<CommittedReport>) -> Option<()> {
+    let height = report.0.report()?.height;
+    let network = &services.peers.network;
+    let reporter = network.peer_of(&report.0.signed().transaction.sender)?;
+    let mut wanted = wanted_after_envelopes(services, &report).await?;
+    let others = network.peers().into_iter().map(|info| info.peer);
+    let others = others
+        .filter(|peer| *peer != reporter)
+        .take(OTHER_PEERS_MAX);
+    for peer in Vec::from_iter([reporter].into_iter().chain(others)) {
+        while !wanted.is_empty()
+            && let Some(found) = request(services, peer, &wanted).await
+        {
+            if keep_wanted(services, height, &mut wanted, found) < ANSWER_BYTES_MIN {
                 break;
             }
-            sleep(AWAIT_ENVELOPES_EVERY).await;
-            let before = std::mem::replace(&mut missing, self.wanted(report).await?);
-            idle_checks = if missing.len() < before.len() {
-                0
-            } else {
-                idle_checks + 1
-            };
         }
-        Some(missing)
     }
+    if !wanted.is_empty() {
+        tracing::debug!(%height, %reporter, count = wanted.len(), "no peer has sent the transactions of a report");
+    }
+    Some(())
+}
 
-    async fn fetch_page(self: &Arc<Self>, report: Arc<CommittedReport>) -> Option<()> {
-        let height = report.0.report()?.height;
-        let reporter = self
-            .network
-            .peer_of(&report.0.signed().transaction.sender)?;
-        let mut wanted = self.wanted_after_envelopes(&report).await?;
-        let others = self.network.peers().into_iter().map(|info| info.peer);
-        let others = others
-            .filter(|peer| *peer != reporter)
-            .take(OTHER_PEERS_MAX);
-        for peer in Vec::from_iter([reporter].into_iter().chain(others)) {
-            while !wanted.is_empty()
-                && let Some(found) = self.request(peer, &wanted).await
-            {
-                if self.keep_wanted(height, &mut wanted, found) < ANSWER_BYTES_MIN {
-                    break;
-                }
+async fn request(
+    services: &Services,
+    peer: Peer,
+    wanted: &BTreeSet<TxId>,
+) -> Option<Vec<VerifiedTransaction>> {
+    let driver = &services.peers.driver;
+    let ids = wanted.iter().copied().take(BODIES_ASKED_MAX).collect();
+    let answer = driver.fetch(Wanted::Bodies(ids), &[peer]).await;
+    let (_, Response::Bodies(bodies)) = answer? else {
+        return None;
+    };
+    let chain = services.id.chain_id;
+    let verify = move || {
+        let claims = bodies
+            .iter()
+            .map(|body| SignedTransaction::decode(&body.0).ok());
+        verify_batch(claims.collect::<Option<_>>()?, &chain)
+            .into_iter()
+            .map(Result::ok)
+            .collect()
+    };
+    spawn_blocking(verify).await.ok()?
+}
+
+/// Returns the bytes that were kept.
+fn keep_wanted(
+    services: &Services,
+    height: Height,
+    wanted: &mut BTreeSet<TxId>,
+    found: Vec<VerifiedTransaction>,
+) -> u64 {
+    let mut kept = 0;
+    for transaction in found {
+        let id = transaction.id();
+        if wanted.remove(&id) || wanted.remove(&TxIdPrefix::from(&id).padded()) {
+            let bytes = transaction.encoded_bytes();
+            if services.intake.pictured.add_fetched(height, transaction) {
+                kept += bytes;
             }
         }
-        if !wanted.is_empty() {
-            tracing::debug!(%height, %reporter, count = wanted.len(), "no peer has sent the transactions of a report");
-        }
-        Some(())
     }
-
-    async fn request(
-        &self,
-        peer: Peer,
-        wanted: &BTreeSet<TxId>,
-    ) -> Option<Vec<VerifiedTransaction>> {
-        let ids = wanted.iter().copied().take(BODIES_ASKED_MAX).collect();
-        let answer = self.driver.fetch(Wanted::Bodies(ids), &[peer]).await;
-        let (_, Response::Bodies(bodies)) = answer? else {
-            return None;
-        };
-        let chain = self.chain_id;
-        let verify = move || {
-            let claims = bodies
-                .iter()
-                .map(|body| SignedTransaction::decode(&body.0).ok());
-            verify_batch(claims.collect::<Option<_>>()?, &chain)
-                .into_iter()
-                .map(Result::ok)
-                .collect()
-        };
-        spawn_blocking(verify).await.ok()?
-    }
-
-    /// Returns the bytes that were kept.
-    fn keep_wanted(
-        &self,
-        height: Height,
-        wanted: &mut BTreeSet<TxId>,
-        found: Vec<VerifiedTransaction>,
-    ) -> u64 {
-        let mut kept = 0;
-        for transaction in found {
-            let id = transaction.id();
-            if wanted.remove(&id) || wanted.remove(&TxIdPrefix::from(&id).padded()) {
-                let bytes = transaction.encoded_bytes();
-                if self.pictured.add_fetched(height, transaction) {
-                    kept += bytes;
-                }
-            }
-        }
-        kept
-    }
+    kept
 }

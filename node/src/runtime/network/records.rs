@@ -4,10 +4,11 @@
 //! change, and otherwise one peer every few seconds.
 
 use crate::{
+    handle::Backend,
     runtime::{
         lock,
-        monitoring::jobs::{Job, Jobs},
-        services::{directory::Directory, membership::Membership, peer_heads::PeerHeads},
+        monitoring::jobs::Job,
+        services::{Services, directory::Directory, reachability},
     },
     tasks,
 };
@@ -33,102 +34,93 @@ const FEW_PEERS: usize = 8;
 /// An answer can have megabytes.
 const ASKED_AT_ONCE_MAX: usize = 8;
 
-pub struct RecordExchange<'a> {
-    pub directory: &'a Arc<Directory>,
-    pub heads: &'a PeerHeads,
-    pub jobs: &'a Jobs,
-    pub membership: &'a Membership,
-    pub network: &'a Network,
+/// Runs until the future is dropped.
+pub async fn exchange(services: &Arc<Services>) -> Infallible {
+    let mut listed = Arc::default();
+    let mut repeat_at = Instant::now();
+    let mut turn = 0_usize;
+    let (network, directory) = (&services.peers.network, &services.peers.directory);
+    let mut asking = FuturesUnordered::new();
+    let mut awaited = BTreeSet::new();
+    directory.check_isolation(network.local()).await;
+    loop {
+        let shared = Arc::clone(services);
+        let nodes = tasks::spawn_blocking(move || refresh(&shared))
+            .await
+            .unwrap_or_default();
+        let keys = Arc::new(keys_of(&nodes));
+        let has_changed = std::mem::replace(&mut listed, keys) != listed;
+        let mut peers = network.peers();
+        peers.retain(|_| directory.discovers());
+        let mut peers = Vec::from_iter(peers.iter().map(|info| info.peer));
+        let further_peers = u32::try_from(peers.len().saturating_sub(FEW_PEERS)).unwrap_or(0);
+        let repeats = repeat_at <= Instant::now();
+        if repeats || has_changed {
+            repeat_at = Instant::now() + REPEAT_EVERY;
+            turn = turn.wrapping_add(1);
+            introduce_known(network, directory, &nodes);
+        }
+        let repeated = peers
+            .get(turn % peers.len().max(1))
+            .copied()
+            .filter(|_| repeats);
+        // Silent strangers must not keep the others from their turn.
+        peers.sort_by_key(|peer| !listed.contains(&peer.public_key()));
+        {
+            let mut asked = lock(&directory.asked);
+            asked.retain(|peer| !has_changed && peers.contains(peer) && Some(*peer) != repeated);
+            // With many peers, the answers are long and mostly the same.
+            let count = (ASKED_AT_ONCE_MAX * FEW_PEERS).div_ceil(peers.len().max(1));
+            let count = count.min(ASKED_AT_ONCE_MAX - asking.len());
+            let due = peers
+                .into_iter()
+                .filter(|peer| !awaited.contains(peer) && asked.insert(*peer));
+            for peer in Vec::from_iter(due.take(count)) {
+                let network = network.clone();
+                let request = ask(network, Arc::clone(directory), peer, Arc::clone(&listed));
+                let answer = tasks::spawn(request);
+                asking.push(answer.map(move |_| peer));
+                awaited.insert(peer);
+            }
+        }
+        sleep(PAUSE_MAX.min(PAUSE_MIN * (1 + further_peers))).await;
+        tokio::select! {
+            Some(peer) = asking.next() => drop(awaited.remove(&peer)),
+            _ = timeout(CHECK_EVERY, directory.is_due.notified()) => {}
+        }
+    }
 }
 
-impl RecordExchange<'_> {
-    /// Runs until the future is dropped. `refresh` lists the nodes, and may wait for the disk.
-    pub async fn exchange(
-        self,
-        refresh: impl Fn() -> Vec<ListedNode> + Clone + Send + 'static,
-    ) -> Infallible {
-        let mut listed = Arc::default();
-        let mut repeat_at = Instant::now();
-        let mut turn = 0_usize;
-        let directory = self.directory;
-        let mut asking = FuturesUnordered::new();
-        let mut awaited = BTreeSet::new();
-        directory.check_isolation(self.network.local()).await;
-        loop {
-            let nodes = tasks::spawn_blocking(refresh.clone())
-                .await
-                .unwrap_or_default();
-            let keys = Arc::new(keys_of(&nodes));
-            let has_changed = std::mem::replace(&mut listed, keys) != listed;
-            let mut peers = self.network.peers();
-            peers.retain(|_| directory.discovers());
-            let mut peers = Vec::from_iter(peers.iter().map(|info| info.peer));
-            let further_peers = u32::try_from(peers.len().saturating_sub(FEW_PEERS)).unwrap_or(0);
-            let repeats = repeat_at <= Instant::now();
-            if repeats || has_changed {
-                repeat_at = Instant::now() + REPEAT_EVERY;
-                turn = turn.wrapping_add(1);
-                self.introduce_known(&nodes);
-            }
-            let repeated = peers
-                .get(turn % peers.len().max(1))
-                .copied()
-                .filter(|_| repeats);
-            // Silent strangers must not keep the others from their turn.
-            peers.sort_by_key(|peer| !listed.contains(&peer.public_key()));
-            {
-                let mut asked = lock(&directory.asked);
-                asked
-                    .retain(|peer| !has_changed && peers.contains(peer) && Some(*peer) != repeated);
-                // With many peers, the answers are long and mostly the same.
-                let count = (ASKED_AT_ONCE_MAX * FEW_PEERS).div_ceil(peers.len().max(1));
-                let count = count.min(ASKED_AT_ONCE_MAX - asking.len());
-                let due = peers
-                    .into_iter()
-                    .filter(|peer| !awaited.contains(peer) && asked.insert(*peer));
-                for peer in Vec::from_iter(due.take(count)) {
-                    let network = self.network.clone();
-                    let request = ask(network, Arc::clone(directory), peer, Arc::clone(&listed));
-                    let answer = tasks::spawn(request);
-                    asking.push(answer.map(move |_| peer));
-                    awaited.insert(peer);
-                }
-            }
-            sleep(PAUSE_MAX.min(PAUSE_MIN * (1 + further_peers))).await;
-            tokio::select! {
-                Some(peer) = asking.next() => drop(awaited.remove(&peer)),
-                _ = timeout(CHECK_EVERY, directory.is_due.notified()) => {}
-            }
-        }
+/// Checks the links between the validators, and saves the list of known nodes. Waits for the disk.
+fn refresh(services: &Services) -> Vec<ListedNode> {
+    reachability::check_links(services);
+    let node: &dyn Backend = services;
+    let nodes = node.read(|view| view.nodes().nodes);
+    let (network, directory) = (&services.peers.network, &services.peers.directory);
+    directory.note_contact(network);
+    // Until it has a state and a peer, a node knows neither the members nor the signers' nodes.
+    if services.peers.heads.count() > 0 && !services.peers.membership.is_outdated() {
+        directory.retain(&keys_of(&nodes));
     }
+    let saved = directory.save(nodes.clone());
+    services.monitor.jobs.report(Job::StoreNodes, saved);
+    nodes
+}
 
-    pub fn save(&self, nodes: &[ListedNode]) {
-        let directory = self.directory;
-        directory.note_contact(self.network);
-        // Until it has a state and a peer, a node knows neither the members nor the signers' nodes.
-        if self.heads.count() > 0 && !self.membership.is_outdated() {
-            directory.retain(&keys_of(nodes));
-        }
-        self.jobs
-            .report(Job::StoreNodes, directory.save(nodes.to_vec()));
+fn introduce_known(network: &Network, directory: &Directory, nodes: &[ListedNode]) {
+    if directory.is_isolated() {
+        return;
     }
-
-    fn introduce_known(&self, nodes: &[ListedNode]) {
-        if self.directory.is_isolated() {
-            return;
-        }
-        // The members may know only this node, and only its old address.
-        let dials_members =
-            !self.directory.has_configured_peers() && self.network.peers().is_empty();
-        let known = nodes
-            .iter()
-            .filter(|node| (node.validator.is_some() || dials_members) && !node.p2p.is_empty());
-        let introduced = known.filter_map(|node| {
-            let addresses = node.p2p.iter().flat_map(|text| text.parse()).collect();
-            Some((Peer::from_public_key(&node.node_key)?, addresses))
-        });
-        self.network.introduce(introduced.collect());
-    }
+    // The members may know only this node, and only its old address.
+    let dials_members = !directory.has_configured_peers() && network.peers().is_empty();
+    let known = nodes
+        .iter()
+        .filter(|node| (node.validator.is_some() || dials_members) && !node.p2p.is_empty());
+    let introduced = known.filter_map(|node| {
+        let addresses = node.p2p.iter().flat_map(|text| text.parse()).collect();
+        Some((Peer::from_public_key(&node.node_key)?, addresses))
+    });
+    network.introduce(introduced.collect());
 }
 
 fn keys_of(nodes: &[ListedNode]) -> BTreeSet<PublicKey> {

@@ -1,6 +1,6 @@
 //! Answers peers' requests.
 
-use super::{lag::HIGHEST_KNOWN, request_limiter::RequestPermit};
+use super::{approvals, lag::HIGHEST_KNOWN, request_limiter::RequestPermit, stand_ins};
 use crate::{
     handle::{Backend, light_block_or_later},
     past::Past,
@@ -34,12 +34,12 @@ pub async fn answer(
     reply: Reply,
     permit: RequestPermit,
 ) -> Option<()> {
-    let key = services.network.key_of(peer);
+    let key = services.peers.network.key_of(peer);
     let slot = permit.slot().await?;
     let waiting = match &request {
         Request::Clock => return send(reply, Response::Clock(clock::now().unix)),
         Request::Absence => {
-            let report = services.absence.own_report();
+            let report = services.monitor.absence.own_report();
             return send(reply, Response::Absence(report.map(Into::into)));
         }
         Request::Proposal {
@@ -60,12 +60,13 @@ pub async fn answer(
     let turn = match request {
         Request::Blocks { .. } | Request::Bodies { .. } => Some(
             services
+                .peers
                 .driver
                 .answer_turn(key, permit.is_for_joining)
                 .await?,
         ),
         Request::Chunk { .. } | Request::File { .. } => {
-            Some(services.driver.answer_turn(key, true).await?)
+            Some(services.peers.driver.answer_turn(key, true).await?)
         }
         _ => None,
     };
@@ -126,7 +127,13 @@ fn read(
         Request::Status => Response::Status(Box::new(status(services))),
         Request::Blocks { from, max } => blocks(chain, from, max, bytes_wanted).ok()?,
         Request::Bodies { ids } => {
-            let found = bodies(chain, &services.pictured, &ids, waiting, bytes_wanted);
+            let found = bodies(
+                chain,
+                &services.intake.pictured,
+                &ids,
+                waiting,
+                bytes_wanted,
+            );
             Response::Bodies(found)
         }
         Request::Root { height } => Response::Root(node.read(|view| view.root(height)).ok()),
@@ -146,20 +153,22 @@ fn read(
         }
         Request::Light { height } => {
             let block = node.read(|view| light_block_or_later(view, height)).ok();
-            let block = block.or_else(|| services.sync_status.relayed_first_block(height));
+            let block = block.or_else(|| services.peers.sync_status.relayed_first_block(height));
             Response::Light(block.map(|block| codec::encode(&block).into()))
         }
         Request::Certificates(all) => {
-            services.certificate_exchange().receive(peer, all);
+            stand_ins::receive(services, peer, all);
             Response::Certificates
         }
         Request::Approvals(all) => {
             if services.listens_to(peer) {
-                services.approval_exchange().receive(peer, &all);
+                approvals::receive(services, peer, &all);
             }
             Response::Approvals
         }
-        Request::Records => Response::Records(services.directory.records(services.is_far_behind())),
+        Request::Records => {
+            Response::Records(services.peers.directory.records(services.is_far_behind()))
+        }
         Request::File { file, offset } => Response::File(file_part(
             &services.id,
             services.past.as_ref(),
@@ -190,7 +199,10 @@ async fn proposal(
     (height, round, block): (Height, Round, BlockHash),
 ) -> Option<Payload> {
     // Only validators need it.
-    if !services.chain.is_validator(&services.network.key_of(peer)) {
+    if !services
+        .chain
+        .is_validator(&services.peers.network.key_of(peer))
+    {
         return None;
     }
     let message = services.replica.proposal(height, round, block).await?;
@@ -208,7 +220,7 @@ pub fn status(services: &Services) -> p2p::Status {
         earliest_block: chain.earliest_block(),
         head: tip.head.as_ref().map(|head| codec::encode(head).into()),
         snapshots: services.snapshots.offers(),
-        evidence: services.evidence.newest().map(Into::into),
+        evidence: services.monitor.evidence.newest().map(Into::into),
     }
 }
 

@@ -1,5 +1,6 @@
 //! Requests and checks the statuses that the network core asks for, and records heartbeats.
 
+use super::branches;
 use crate::{
     replica::{Alarm, NotVoting, PeerHead},
     runtime::{
@@ -47,11 +48,12 @@ impl StatusRequests {
 pub fn own(services: &Services) -> OwnStatus {
     let chain = services.chain.pin();
     let evidence = services
+        .monitor
         .evidence
         .newest()
         .map(|bytes| hash(Domain::Vote, &bytes));
     let fingerprint = evidence.and_then(|hash| hash.0.first_chunk().copied());
-    let absence = services.absence.own_report();
+    let absence = services.monitor.absence.own_report();
     let is_learning = matches!(
         services.replica.why_not_voting(),
         Some(NotVoting::Learning { .. })
@@ -65,8 +67,8 @@ pub fn own(services: &Services) -> OwnStatus {
             clock: clock::now().unix,
             evidence: fingerprint.map_or(0, u64::from_be_bytes),
             wants_absence: absence.is_none() && !waits_for_votes
-                || services.vote_inclusion.is_in_doubt()
-                || services.absence.wants_sentry_reports(),
+                || services.monitor.vote_inclusion.is_in_doubt()
+                || services.monitor.absence.wants_sentry_reports(),
             absence: absence.or_else(|| own_sentry_report(services)),
         },
         validators: services.chain.next_validators(),
@@ -78,22 +80,23 @@ pub fn own(services: &Services) -> OwnStatus {
 /// A peer that is catching up may take a former validator for a current one, and would penalize it
 /// for a report that is not a validator's.
 fn own_sentry_report(services: &Services) -> Option<Vec<u8>> {
-    let report = services.absence.own_sentry_report();
+    let report = services.monitor.absence.own_sentry_report();
     report.filter(|_| !services.chain.has_had_validator(&services.id.public_key))
 }
 
 pub fn record_heartbeat(services: &Services, peer: Peer, heartbeat: &Heartbeat) {
-    services.heads.record_heartbeat(&peer, heartbeat);
-    let key = services.network.key_of(peer);
+    let monitor = &services.monitor;
+    services.peers.heads.record_heartbeat(&peer, heartbeat);
+    let key = services.peers.network.key_of(peer);
     if services.chain.is_validator(&key) {
-        services.diagnostics.clocks.record_heartbeat(
+        monitor.diagnostics.clocks.record_heartbeat(
             key.address(),
             heartbeat.clock,
             clock::now().unix,
         );
     } else {
         let report = heartbeat.absence.as_deref();
-        services.absence.record_sentry_report(key.address(), report);
+        monitor.absence.record_sentry_report(key.address(), report);
     }
     // The first heartbeat may have left before the peer knew that this node wants reports.
     let is_informative = heartbeat.absence.is_some() || heartbeat.wants_absence;
@@ -104,16 +107,17 @@ pub fn record_heartbeat(services: &Services, peer: Peer, heartbeat: &Heartbeat) 
 
 /// The peers whose clocks must be measured with a round trip.
 pub fn with_doubtful_clocks(services: &Services, mut peers: BTreeSet<Peer>) -> BTreeSet<Peer> {
-    let doubtful = services.diagnostics.clocks.doubtful();
+    let clocks = &services.monitor.diagnostics.clocks;
+    let doubtful = clocks.doubtful();
     peers.retain(|peer| {
-        !doubtful.is_empty() && doubtful.contains(&services.network.key_of(*peer).address())
+        !doubtful.is_empty() && doubtful.contains(&services.peers.network.key_of(*peer).address())
     });
     peers
 }
 
 async fn ask(services: Arc<Services>, peer: Peer) {
     ask_head(Arc::clone(&services), peer).await;
-    let network = &services.network;
+    let network = &services.peers.network;
     let gets_heartbeats = services.spaces.is_none();
     // A follower asks at once, so that it knows the fault tolerance right after its start.
     if (!gets_heartbeats || !services.chain.is_validator(&services.id.public_key))
@@ -123,20 +127,34 @@ async fn ask(services: Arc<Services>, peer: Peer) {
         record_absence(&services, peer, report.as_ref().map(|report| &report.0[..]));
     }
     let address = network.key_of(peer).address();
-    if !gets_heartbeats || services.diagnostics.clocks.doubtful().contains(&address) {
-        ask_clock(network, &services.chain, &services.diagnostics, peer).await;
+    if !gets_heartbeats
+        || services
+            .monitor
+            .diagnostics
+            .clocks
+            .doubtful()
+            .contains(&address)
+    {
+        ask_clock(
+            network,
+            &services.chain,
+            &services.monitor.diagnostics,
+            peer,
+        )
+        .await;
     }
 }
 
 async fn ask_head(services: Arc<Services>, peer: Peer) {
-    let Ok(Response::Status(mut status)) = services.network.request(peer, Request::Status).await
+    let Ok(Response::Status(mut status)) =
+        services.peers.network.request(peer, Request::Status).await
     else {
         return;
     };
     let head = match &status.head {
         Some(head) => match codec::decode::<CertifiedHeader>(&head.0, HEAD_BYTES_MAX) {
             Ok(head) if head.header.hash() == head.certificate.block => Some(head),
-            _ => return services.network.penalize(peer, Fault::Malformed),
+            _ => return services.peers.network.penalize(peer, Fault::Malformed),
         },
         None => None,
     };
@@ -152,13 +170,12 @@ async fn ask_head(services: Arc<Services>, peer: Peer) {
             .as_ref()
             .is_none_or(|head| check_head(&services.chain, &services.id.chain_id, head));
     let header = head.as_ref().map(|head| &head.header);
-    let check = services.branch_check();
-    if !check.can_follow(peer, header, proven, own).await {
+    if !branches::can_follow(&services, peer, header, proven, own).await {
         // Its height would make this node believe that it is behind.
-        services.heads.remove(&peer);
-        return services
-            .driver
-            .step(NetworkInput::Disconnected(services.network.key_of(peer)));
+        services.peers.heads.remove(&peer);
+        return services.peers.driver.step(NetworkInput::Disconnected(
+            services.peers.network.key_of(peer),
+        ));
     }
     if let Some(evidence) = status.evidence.take() {
         store_evidence(&services, peer, evidence);
@@ -166,19 +183,19 @@ async fn ask_head(services: Arc<Services>, peer: Peer) {
     if let Some(head) = head.filter(|_| proven) {
         services.chain.record_certified(&head);
         // Blocks of a newer protocol may not even decode, but their headers do.
-        let supported = services.upgrades.software.chain_protocol;
+        let supported = services.intake.upgrades.software.chain_protocol;
         let needed = head.header.protocol_version;
         if needed > supported {
-            services.alarms.raise(Alarm::NeedsUpgrade {
+            services.monitor.alarms.raise(Alarm::NeedsUpgrade {
                 height,
                 needed,
                 supported,
             });
         }
     }
-    services.heads.record(peer, *status);
-    services.driver.step(NetworkInput::Head(PeerHead {
-        peer: services.network.key_of(peer),
+    services.peers.heads.record(peer, *status);
+    services.peers.driver.step(NetworkInput::Head(PeerHead {
+        peer: services.peers.network.key_of(peer),
         height,
         block,
         proven,
@@ -187,18 +204,19 @@ async fn ask_head(services: Arc<Services>, peer: Peer) {
 
 /// Whether the peer is a validator, and this node does not know from the votes who is absent.
 fn needs_absence(services: &Services, peer: Peer) -> bool {
-    let reporter = services.network.key_of(peer).address();
-    services
+    let monitor = &services.monitor;
+    let reporter = services.peers.network.key_of(peer).address();
+    monitor
         .absence
-        .needs_report(&reporter, services.vote_inclusion.is_in_doubt())
+        .needs_report(&reporter, monitor.vote_inclusion.is_in_doubt())
 }
 
 fn record_absence(services: &Services, peer: Peer, report: Option<&[u8]>) {
-    let reporter = services.network.key_of(peer).address();
-    match services.absence.record_report(reporter, report) {
-        Ok(true) => services.vote_inclusion.record_heard(),
+    let reporter = services.peers.network.key_of(peer).address();
+    match services.monitor.absence.record_report(reporter, report) {
+        Ok(true) => services.monitor.vote_inclusion.record_heard(),
         Ok(false) => {}
-        Err(_) => services.network.penalize(peer, Fault::Malformed),
+        Err(_) => services.peers.network.penalize(peer, Fault::Malformed),
     }
 }
 
@@ -220,19 +238,20 @@ async fn ask_clock(network: &Network, chain: &ChainView, diagnostics: &Diagnosti
 /// Stores evidence of double signing that a peer sent. If a key is used on two machines, often
 /// only one of them notices it.
 fn store_evidence(services: &Arc<Services>, peer: Peer, evidence: Payload) {
-    if services.evidence.newest().as_ref() == Some(&evidence.0) {
+    if services.monitor.evidence.newest().as_ref() == Some(&evidence.0) {
         return;
     }
     let services = Arc::clone(services);
     // On a blocking thread, since it may write to disk.
     drop(tasks::spawn_blocking(move || {
-        let folder = &services.evidence;
+        let folder = &services.monitor.evidence;
         let chain = &services.chain;
         let id = services.id.chain_id;
-        let above = services.branches.repeated_up_to(peer);
-        let stored = folder.store_from_peer(&evidence.0, above, chain, id, &services.alarms);
+        let above = services.peers.branches.repeated_up_to(peer);
+        let stored =
+            folder.store_from_peer(&evidence.0, above, chain, id, &services.monitor.alarms);
         if stored.is_err() {
-            services.network.penalize(peer, Fault::Malformed);
+            services.peers.network.penalize(peer, Fault::Malformed);
         }
     }));
 }

@@ -8,13 +8,11 @@ use crate::runtime::{
         absence::AbsenceWatch, alarms::Alarms, changes, instruments::Instruments,
         vote_inclusion::VoteInclusion,
     },
-    services::{driver::NetworkDriver, membership::Membership, replica_handle::ReplicaHandle},
-    transactions::{TransactionTracker, pictured::PicturedBodies},
+    services::{Intake, Peers, driver::NetworkDriver, replica_handle::ReplicaHandle},
 };
 use api_types::{BlockEvent, Event};
 use ledger::genesis::Genesis;
 use node_network::NetworkInput;
-use p2p::Network;
 use std::{
     sync::Arc,
     time::{Duration, Instant},
@@ -26,16 +24,11 @@ use tokio::sync::broadcast;
 const CATCHING_UP_MIN: u64 = 100;
 
 /// A member must not read the block that removes it, and a header needs its validator sets stored.
-pub fn admit_peers(
-    staged: &StagedBlock,
-    membership: &Membership,
-    chain: &ChainView,
-    network: &Network,
-) {
+pub fn admit_peers(staged: &StagedBlock, peers: &Peers, chain: &ChainView) {
     let state = &staged.executed.state;
-    membership.follow(state);
+    peers.membership.follow(state);
     if let Some(validators) = chain.record_validators(state) {
-        network.prefer(validators);
+        peers.network.prefer(validators);
     }
 }
 
@@ -83,14 +76,10 @@ pub fn record_vote_inclusion(
 }
 
 /// A transaction that ceased to be pending before the index had it would be unknown for a moment.
-pub fn settle_transactions(
-    published: &PublishedBlock,
-    tracker: &TransactionTracker,
-    pictured: &PicturedBodies,
-    instruments: &Instruments,
-) {
-    pictured.record_block(published);
+pub fn settle_transactions(published: &PublishedBlock, intake: &Intake, instruments: &Instruments) {
+    intake.pictured.record_block(published);
     let block = &published.block;
+    let tracker = &intake.transactions;
     for wait in tracker.record_block(block.header.height, &block.transactions) {
         instruments.finality.observe(wait.as_secs_f64());
     }

@@ -61,7 +61,8 @@ pub struct EffectHandler {
 
 impl EffectHandler {
     pub fn new(services: Arc<Services>, key: SecretKey) -> Self {
-        services.absence.start(&services.chain.next_validators());
+        let monitor = &services.monitor;
+        monitor.absence.start(&services.chain.next_validators());
         Self {
             timers: Timers::default(),
             unsent: Vec::new(),
@@ -77,7 +78,7 @@ impl EffectHandler {
         match effect {
             Effect::Network(command) => {
                 if let NetworkCommand::Broadcast(Message::Vote(signed)) = &command {
-                    services.absence.record_own_vote(&signed.vote);
+                    services.monitor.absence.record_own_vote(&signed.vote);
                 }
                 self.unsent.push(NetworkInput::Command(command));
             }
@@ -85,19 +86,18 @@ impl EffectHandler {
                 self.timers.0.push(Reverse((Instant::now() + after, timer)));
             }
             Effect::Committed(committed) => self.committed(committed),
-            Effect::Mempool(changes) => services.transactions.apply(changes, Instant::now()),
+            Effect::Mempool(changes) => services.intake.transactions.apply(changes, Instant::now()),
             Effect::Diverged(state) => services.chain.keep_diverged(state),
             Effect::Alarm(alarm) => self.alarm(alarm),
             Effect::Evidence(evidence) => {
-                services.evidence.store(&evidence);
+                services.monitor.evidence.store(&evidence);
             }
             Effect::Fault { peer, what } => {
                 tracing::warn!(peer = %peer.to_bech32(), what, "a peer has broken the protocol");
-                services
-                    .driver
-                    .step(NetworkInput::Verdict(peer, FetchVerdict::Invalid));
-                if let Some(peer) = services.network.peer_of(&peer) {
-                    services.network.penalize(peer, Fault::Forged);
+                let (driver, network) = (&services.peers.driver, &services.peers.network);
+                driver.step(NetworkInput::Verdict(peer, FetchVerdict::Invalid));
+                if let Some(peer) = network.peer_of(&peer) {
+                    network.penalize(peer, Fault::Forged);
                 }
             }
         }
@@ -106,38 +106,30 @@ impl EffectHandler {
     /// Sends the consensus messages of a step, in one write to each peer.
     pub fn send_messages(&mut self) {
         if !self.unsent.is_empty() {
-            self.services.driver.step_all(self.unsent.drain(..));
+            self.services.peers.driver.step_all(self.unsent.drain(..));
         }
     }
 
     /// A block became final.
     fn committed(&mut self, committed: Arc<Committed>) {
         self.send_messages();
+        let services = &*self.services;
         let Services {
             chain,
-            membership,
-            network,
-            driver,
-            absence,
-            instruments,
+            peers,
+            monitor,
             ..
-        } = &*self.services;
-        let services = &self.services;
+        } = services;
         let block = chain.stage(committed);
-        commit::admit_peers(&block, membership, chain, network);
-        commit::expect_next_votes(&block, driver, absence);
-        commit::observe(&block, instruments, &services.id.genesis);
+        commit::admit_peers(&block, peers, chain);
+        commit::expect_next_votes(&block, &peers.driver, &monitor.absence);
+        commit::observe(&block, &monitor.instruments, &services.id.genesis);
 
         let block = chain.publish(block);
-        commit::record_vote_inclusion(&block, &services.vote_inclusion, chain, &services.replica);
-        commit::settle_transactions(
-            &block,
-            &services.transactions,
-            &services.pictured,
-            instruments,
-        );
+        commit::record_vote_inclusion(&block, &monitor.vote_inclusion, chain, &services.replica);
+        commit::settle_transactions(&block, &services.intake, &monitor.instruments);
         commit::announce(&block, &services.events);
-        commit::compare_roots(&block, chain, &services.alarms);
+        commit::compare_roots(&block, chain, &monitor.alarms);
         self.take_snapshot(&block);
         self.attest_after_start(&block);
     }
@@ -194,7 +186,7 @@ impl EffectHandler {
             // This tells the other nodes at once, without waiting for a snapshot height.
             self.divergence = Some((self.attest(*height, *root), Instant::now()));
         }
-        self.services.alarms.raise(alarm);
+        self.services.monitor.alarms.raise(alarm);
     }
 
     /// A diverged node has halted, so it attests no later height. Without a repeat, a peer that was
@@ -204,7 +196,7 @@ impl EffectHandler {
             && now >= *published_at + REPEAT_DIVERGENCE_AFTER
         {
             *published_at = now;
-            publish_attestation(&self.services.network, attestation);
+            publish_attestation(&self.services.peers.network, attestation);
         }
     }
 
@@ -221,7 +213,7 @@ impl EffectHandler {
             None => Attestation::new(&self.key, &id.chain_id, claim),
         };
         self.services.chain.keep_attestation(attestation.clone());
-        publish_attestation(&self.services.network, &attestation);
+        publish_attestation(&self.services.peers.network, &attestation);
         attestation
     }
 }

@@ -54,7 +54,7 @@ impl ReplicaThread {
         effects: EffectHandler,
         stop: Arc<AtomicBool>,
     ) -> Self {
-        journal.measure(&effects.services.instruments);
+        journal.measure(&effects.services.monitor.instruments);
         journal.overlap_commits();
         Self {
             replica,
@@ -115,7 +115,7 @@ impl ReplicaThread {
 
     /// Tells the replica what the links allow, if that has changed.
     fn update_pace(&mut self) -> Result<(), ConsensusError> {
-        match self.effects.services.driver.take_pace() {
+        match self.effects.services.peers.driver.take_pace() {
             Some(pace) => self.step(Input::Pace(pace)),
             None => Ok(()),
         }
@@ -138,7 +138,8 @@ impl ReplicaThread {
         match request {
             ReplicaRequest::Input(input) => self.step(input),
             ReplicaRequest::Fetched(answer) => {
-                let inputs = self.effects.services.driver.step_for_replica([answer]);
+                let driver = &self.effects.services.peers.driver;
+                let inputs = driver.step_for_replica([answer]);
                 inputs.into_iter().try_for_each(|input| self.step(input))
             }
             ReplicaRequest::FromPeer {
@@ -155,7 +156,8 @@ impl ReplicaThread {
                     report(usize::try_from(accepted).unwrap_or(usize::MAX));
                 }
                 if permit.arrived_at.elapsed() > OWN_DELAY_MAX {
-                    self.effects.services.driver.step(NetworkInput::Overloaded);
+                    let driver = &self.effects.services.peers.driver;
+                    driver.step(NetworkInput::Overloaded);
                 }
                 drop(permit);
                 done

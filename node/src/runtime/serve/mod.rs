@@ -73,10 +73,11 @@ pub async fn serve(
     let (node, folder_state, lock, folder_threads) =
         OpenNode::open(recovered, (&network, banned_peers), spaces, faults)?;
     let services = Arc::clone(&node.services);
-    let jobs = &services.jobs;
+    let jobs = &services.monitor.jobs;
     // These are preferred until there is a state, which may have other validators.
     network.prefer(peers_of([services.chain.genesis_validators()]));
-    services.disk.start(&node.dir, node.config.ledger, jobs);
+    let disk = &services.monitor.disk;
+    disk.start(&node.dir, node.config.ledger, jobs);
 
     let endpoint = ApiEndpoint {
         address: listener.local_addr().map_err(unbound)?,
@@ -109,14 +110,14 @@ pub async fn serve(
     stop_sender.send_replace(true);
     stop_task.abort();
     watch_task.abort();
-    services.charts.save(jobs);
+    services.monitor.charts.save(jobs);
     trust_task.abort();
     network.stop().await;
     network_task.abort();
     let _ = tokio::time::timeout(Duration::from_secs(3), api_task).await;
     // Tasks that still run must not write into the file of the next run.
-    services.transactions.close();
-    services.pictured.save(Height::GENESIS);
+    services.intake.transactions.close();
+    services.intake.pictured.save(Height::GENESIS);
     if let Ok(error) = trust_task.await {
         return Err(error);
     }
@@ -148,8 +149,8 @@ fn serve_peers(
     let deliveries = DeliveryThreads::start(services, until_running).map_err(NodeError::os(
         "cannot start the threads that check messages",
     ))?;
-    let (shared, results) = (Arc::clone(services), services.jobs.clone());
-    Ok(services.jobs.spawn_task("network", async move {
+    let (shared, results) = (Arc::clone(services), services.monitor.jobs.clone());
+    Ok(services.monitor.jobs.spawn_task("network", async move {
         network::serve(shared, deliveries, events).await;
         if stopping.has_changed().is_ok() && !*stopping.borrow() {
             results.fails(Job::Thread("network"), "the network's task has ended");
@@ -161,13 +162,14 @@ fn serve_peers(
 /// task is aborted.
 fn start_watch(services: &Arc<Services>, files: StartFiles) -> JoinHandle<()> {
     let node = Arc::clone(services);
-    services.jobs.spawn_task("health", async move {
+    services.monitor.jobs.spawn_task("health", async move {
         let committed = || node.chain.tip().transactions_total;
-        let latency = || node.transactions.take_latency();
-        let samples = node.charts.watch(&*node, committed, latency, &node.jobs);
+        let latency = || node.intake.transactions.take_latency();
+        let (charts, jobs) = (&node.monitor.charts, &node.monitor.jobs);
+        let samples = charts.watch(&*node, committed, latency, jobs);
         let faults = async {
-            if let Some(faults) = &node.faults {
-                faults.watch(&node.network, &node.replica).await;
+            if let Some(faults) = &node.peers.faults {
+                faults.watch(&node.peers.network, &node.replica).await;
             }
         };
         tokio::join!(
@@ -210,8 +212,8 @@ async fn wait_for_stop(mut stopping: watch::Receiver<bool>) {
 /// Writes the node's addresses to its folder, where the command line finds them, and logs them.
 fn announce(node: &OpenNode, endpoint: ApiEndpoint, network: &Network) -> Result<(), NodeError> {
     let (http, tls) = (endpoint.address, endpoint.certificate.is_some());
-    node.services.directory.http.get_or_init(|| endpoint);
-    node.services.directory.observe(network);
+    node.services.peers.directory.http.get_or_init(|| endpoint);
+    node.services.peers.directory.observe(network);
     let listening = network.listening();
     let p2p_address = listening.first().map(ToString::to_string);
     let p2p_address = p2p_address.unwrap_or_default();

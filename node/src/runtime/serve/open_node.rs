@@ -21,7 +21,7 @@ use crate::{
         },
         replica_thread::{EffectHandler, ReplicaThread},
         services::{
-            Services,
+            Intake, Monitor, Peers, Services,
             backfill_status::BackfillStatus,
             banned_peers::BannedPeers,
             directory::Directory,
@@ -105,7 +105,7 @@ impl OpenNode {
     /// Creates the owners of a recovered node's state.
     pub fn open(
         recovered: RecoveredNode,
-        (network, banned_peers): (&Network, BannedPeers),
+        (network, banned): (&Network, BannedPeers),
         spaces: Option<Spaces>,
         faults: Option<InjectedFaults>,
     ) -> Result<(Self, FolderState, DirLock, FolderThreads), NodeError> {
@@ -130,40 +130,38 @@ impl OpenNode {
         let chain = Arc::new(ChainView::new(&id.genesis, &dir.validators(), init, &jobs)?);
         let key = recovered.key.clone();
         let driver = NetworkDriver::new(network.clone(), replica.clone(), &chain, key, id.chain_id);
-        let services = Arc::new(Services {
-            spaces,
+        let peers = Peers {
             backfill: BackfillStatus::of(&dir, &config, &id.genesis, &chain),
-            replica,
             network: network.clone(),
             faults,
             membership: Membership::new(network, &id.genesis, folder.state.as_ref(), idle_ms),
             directory: Arc::new(Directory::open(&dir, &config, &recovered.key, &id)),
-            signer: link_signer(&config, &recovered.key, &id),
             stand_ins: StandIns::new(network.clone()),
             driver,
             heads: PeerHeads::default(),
             branches: PeerBranches::open(&dir, id.chain_id)?,
-            banned_peers,
+            banned,
             sync_status: SyncStatus::new(events.clone()),
+        };
+        let intake = Intake {
             signatures: SignatureCache::new(id.chain_id),
             verifier: Verifier::start(id.chain_id)?,
-            absence: open_absence(&dir, &id, &chain, &jobs),
-            alarms: Alarms::new(&id.public_key, &id.genesis, events.clone()),
-            charts: Charts::open(dir.charts()),
-            diagnostics: open_diagnostics(&dir, &folder),
-            disk: DiskWatch::default(),
-            instruments: Instruments::new(&config.software.version),
-            vote_inclusion: VoteInclusion::new(id.public_key.address()),
-            chain,
-            past: open_past(&dir, &id, &jobs),
-            evidence: EvidenceFolder::new(&dir.evidence(), &jobs),
-            pictured: Arc::new(PicturedBodies::open(dir.pictured(), &id.chain_id, &jobs)),
             upgrades: open_upgrades(&dir, &config, &id, recovered.approvals, &jobs),
-            snapshots,
+            pictured: PicturedBodies::open(dir.pictured(), &id.chain_id, &jobs),
             transactions: accepted.0,
+        };
+        let services = Arc::new(Services {
+            signer: link_signer(&config, &recovered.key, &id),
+            past: open_past(&dir, &id, &jobs),
+            monitor: open_monitor((&dir, &config, &folder), &id, &chain, &events, jobs),
             id,
+            spaces,
             events,
-            jobs,
+            replica,
+            peers,
+            chain,
+            snapshots,
+            intake,
         });
         let threads = folder_threads([accepted.1, snapshot_writer], recovered.state_loader);
         let node = Self {
@@ -212,7 +210,7 @@ impl OpenNode {
 
         let pruning = self.start_pruning()?;
         let (end_backfill, backfill_ended) = watch::channel(false);
-        let backfill = (services.backfill.is_some())
+        let backfill = (services.peers.backfill.is_some())
             .then(|| {
                 let store = backfill::BackfillStore {
                     dir: self.dir.clone(),
@@ -259,7 +257,7 @@ impl OpenNode {
             movements: self.services.chain.movements.pruner(segments),
             chain: Arc::clone(&self.services.chain),
             snapshots: Arc::clone(&self.services.snapshots),
-            jobs: self.services.jobs.clone(),
+            jobs: self.services.monitor.jobs.clone(),
         };
         pruning
             .start()
@@ -281,9 +279,8 @@ impl OpenNode {
         else {
             return Ok(None);
         };
-        let context = self.services.first_block_context();
         tokio::select! {
-            done = first_block::certify(&context, past, &file) => Ok(done?.then_some(ExitReason::StartOver)),
+            done = first_block::certify(&self.services, past, &file) => Ok(done?.then_some(ExitReason::StartOver)),
             _ = stopping.wait_for(|stop| *stop) => Ok(Some(ExitReason::Stopped)),
         }
     }
@@ -295,25 +292,25 @@ impl OpenNode {
         let Services {
             replica,
             chain,
-            transactions,
-            network,
+            id,
+            peers,
+            intake,
             ..
         } = &*self.services;
-        self.services.membership.follow(&start.state);
+        peers.membership.follow(&start.state);
         if let Some(validators) = chain.record_validators(&start.state) {
-            network.prefer(validators);
+            peers.network.prefer(validators);
         }
-        let id = &self.services.id.chain_id;
-        start.restored = transactions.take_restored(id, &start.state);
+        start.restored = intake
+            .transactions
+            .take_restored(&id.chain_id, &start.state);
         chain.start_from(start);
         replica.set_running();
-        self.services
-            .driver
-            .step(node_network::NetworkInput::Begin {
-                height: start.state.height(),
-                sets: start.state.validators().clone(),
-                incarnation,
-            });
+        peers.driver.step(node_network::NetworkInput::Begin {
+            height: start.state.height(),
+            sets: start.state.validators().clone(),
+            incarnation,
+        });
         Ok(())
     }
 
@@ -337,7 +334,7 @@ impl OpenNode {
             },
             idle: Duration::from_millis(timing.idle_block_interval_ms),
             mempool: replica::mempool::Limits::default(),
-            signatures: self.services.signatures.clone(),
+            signatures: self.services.intake.signatures.clone(),
         };
         let now = clock::now();
         let stopwatch = Arc::new(clock::Since(Instant::now()));
@@ -381,15 +378,27 @@ fn open_upgrades(
     Upgrades::new(software, id.chain_id, dir.approvals(), approvals, jobs)
 }
 
-fn open_diagnostics(dir: &NodeDir, folder: &FolderState) -> Diagnostics {
+fn open_monitor(
+    (dir, config, folder): (&NodeDir, &Config, &FolderState),
+    id: &Identity,
+    chain: &ChainView,
+    events: &Sender<Event>,
+    jobs: Jobs,
+) -> Monitor {
+    let own = id.public_key.address();
     let mut diagnostics = Diagnostics::open(dir.went_back(), Instant::now());
     diagnostics.lost_up_to = folder.lost_up_to;
-    diagnostics
-}
-
-fn open_absence(dir: &NodeDir, id: &Identity, chain: &ChainView, jobs: &Jobs) -> AbsenceWatch {
-    let own = id.public_key.address();
-    AbsenceWatch::open(dir.outages(), own, &chain.next_validators(), jobs)
+    Monitor {
+        absence: AbsenceWatch::open(dir.outages(), own, &chain.next_validators(), &jobs),
+        alarms: Alarms::new(&id.public_key, &id.genesis, events.clone()),
+        charts: Charts::open(dir.charts()),
+        diagnostics,
+        disk: DiskWatch::default(),
+        evidence: EvidenceFolder::new(&dir.evidence(), &jobs),
+        instruments: Instruments::new(&config.software.version),
+        vote_inclusion: VoteInclusion::new(own),
+        jobs,
+    }
 }
 
 /// A node can run without the past, so damage to it does not prevent the start.

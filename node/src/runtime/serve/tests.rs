@@ -139,6 +139,7 @@ impl TestNode {
         let next = block(self.services.chain.latest().next());
         let added = MempoolChange::Added(next.block.transactions[0].id());
         self.services
+            .intake
             .transactions
             .apply(vec![added], Instant::now());
     }
@@ -170,6 +171,7 @@ impl TestNode {
         lock(&self.journal).commit(next).unwrap();
         chain.publish(chain.stage(Arc::new(committed)));
         self.services
+            .intake
             .transactions
             .record_block(height, &transactions);
     }

@@ -48,51 +48,63 @@ use tokio::sync::broadcast;
 /// A node counts as catching up when it is more than this many blocks behind.
 const BEHIND_MAX: u64 = 2;
 
-/// The owners of a node's state during one run. Code that dispatches events, effects or requests
-/// shares it in one `Arc`, and lends each part the owners that it needs.
+/// The owners of a node's state during one run, shared in one `Arc`.
 ///
 /// No owner may hold that `Arc`: a node that starts over waits until this is dropped.
 pub struct Services {
     pub id: Identity,
+    /// `None` if this node has its key itself.
+    pub signer: Option<Arc<crate::signer::SignerLink>>,
     /// `None` if this node follows the whole chain.
     pub spaces: Option<Spaces>,
-    /// `None` unless this node fetches the blocks from before its history.
-    pub backfill: Option<backfill_status::BackfillStatus>,
     pub events: broadcast::Sender<Event>,
     pub replica: ReplicaHandle,
+    pub peers: Peers,
+    pub monitor: Monitor,
+    pub chain: Arc<ChainView>,
+    pub past: Option<Past>,
+    // These two are dropped last. When their threads have ended, the next run opens the folder.
+    pub snapshots: Arc<SnapshotService>,
+    pub intake: Intake,
+}
 
+/// The connections to other nodes, what is known about those nodes, and the downloads from them.
+pub struct Peers {
     pub network: Network,
     /// `None` unless this node belongs to a testnet.
     pub faults: Option<testnet_faults::InjectedFaults>,
     pub directory: Arc<directory::Directory>,
     pub membership: membership::Membership,
-    /// `None` if this node has its key itself.
-    pub signer: Option<Arc<crate::signer::SignerLink>>,
     pub stand_ins: stand_ins::StandIns,
     pub driver: Arc<NetworkDriver>,
     pub heads: PeerHeads,
     pub branches: PeerBranches,
-    pub banned_peers: BannedPeers,
+    pub banned: BannedPeers,
     pub sync_status: SyncStatus,
-    pub signatures: SignatureCache,
-    pub verifier: Verifier,
+    /// `None` unless this node fetches the blocks from before its history.
+    pub backfill: Option<backfill_status::BackfillStatus>,
+}
 
+/// What a node records about itself and the chain, for its operator.
+pub struct Monitor {
     pub absence: AbsenceWatch,
     pub alarms: Alarms,
     pub charts: Charts,
     pub diagnostics: Diagnostics,
     pub disk: DiskWatch,
+    pub evidence: EvidenceFolder,
     pub instruments: Instruments,
     pub jobs: Jobs,
     pub vote_inclusion: VoteInclusion,
+}
 
-    pub chain: Arc<ChainView>,
-    pub past: Option<Past>,
-    pub evidence: EvidenceFolder,
-    pub pictured: Arc<PicturedBodies>,
+/// Verifies what clients and peers submit, and tracks it on its way into a block.
+pub struct Intake {
+    pub signatures: SignatureCache,
+    pub verifier: Verifier,
     pub upgrades: Upgrades,
-    // These two are dropped last. When their threads have ended, the next run opens the folder.
-    pub snapshots: Arc<SnapshotService>,
+    pub pictured: PicturedBodies,
+    // Must stay the last field, because the next run begins when its thread has ended.
     pub transactions: Arc<TransactionTracker>,
 }
 
@@ -116,7 +128,7 @@ impl Services {
 
     /// Whether the chain may have shut out some of this node's peers in blocks that it still lacks.
     pub fn is_far_behind(&self) -> bool {
-        self.spaces.is_none() && self.membership.is_outdated() && self.progress().is_some()
+        self.spaces.is_none() && self.peers.membership.is_outdated() && self.progress().is_some()
     }
 
     /// The progress of this node while it fetches a snapshot, or is behind and executes blocks.
@@ -126,14 +138,14 @@ impl Services {
 
     /// Like [`Self::progress`], for a view of this height.
     pub fn progress_from(&self, height: Height) -> Option<SyncProgress> {
-        if let Some(progress) = self.sync_status.snapshot_progress() {
+        if let Some(progress) = self.peers.sync_status.snapshot_progress() {
             return Some(progress);
         }
         let goal = self.chain.highest_certified();
         (goal.0 > height.0 + BEHIND_MAX).then(|| SyncProgress {
             mode: "blocks".into(),
             height: goal,
-            peers: self.heads.count() as u64,
+            peers: self.peers.heads.count() as u64,
             ..SyncProgress::default()
         })
     }

@@ -15,7 +15,6 @@
 //! each request the thread pauses for as long as fetching, verifying and writing took. It also pauses
 //! before the disk is low, which leaves the remaining space to new blocks.
 
-use super::parts::BackfillContext;
 use crate::{
     config::{NodeDir, Retention},
     earlier_logs,
@@ -23,7 +22,7 @@ use crate::{
         lock,
         monitoring::{disk::VolumeUsage, jobs::Job},
         services::{
-            Services,
+            Peers, Services,
             backfill_status::{BackfillPhase, BackfillStatus},
         },
         storage::{
@@ -68,36 +67,35 @@ pub fn start(
     store: BackfillStore,
     stopping: watch::Receiver<bool>,
 ) -> std::io::Result<JoinHandle<()>> {
-    let jobs = services.jobs.clone();
+    let jobs = services.monitor.jobs.clone();
     let tokio = Tokio::current();
     jobs.spawn("backfill", move || {
         background::lower_priority(NICENESS);
-        let Some(status) = &services.backfill else {
+        let Some(status) = &services.peers.backfill else {
             return;
         };
         let backfill = Backfill {
             status,
-            context: services.backfill_context(),
+            services: &services,
             store,
             stopping,
             tokio,
         };
-        let result = backfill.run(|| services.progress().is_some());
-        services.jobs.report(Job::Backfill, result);
+        let result = backfill.run();
+        services.monitor.jobs.report(Job::Backfill, result);
     })
 }
 
 struct Backfill<'a> {
     status: &'a BackfillStatus,
-    context: BackfillContext<'a>,
+    services: &'a Services,
     store: BackfillStore,
     stopping: watch::Receiver<bool>,
     tokio: Tokio,
 }
 
 impl Backfill<'_> {
-    /// Pauses while `is_behind`: the node has more urgent things to fetch then.
-    fn run(mut self, is_behind: impl Fn() -> bool) -> Result<(), StoreError> {
+    fn run(mut self) -> Result<(), StoreError> {
         let Some(mut plan) = self.create_plan()? else {
             return Ok(());
         };
@@ -105,7 +103,8 @@ impl Backfill<'_> {
         let pruning = Arc::clone(&self.store.pruning);
         let mut set_aside = self.open_set_aside();
         loop {
-            if is_behind() {
+            // A node that is behind has more urgent things to fetch.
+            if self.services.progress().is_some() {
                 if self.stops_within(POLL_INTERVAL) {
                     return Ok(());
                 }
@@ -123,7 +122,7 @@ impl Backfill<'_> {
                 tracing::info!("this node has as many older blocks as its limit allows");
                 return self.finish();
             }
-            let peers = PeerBlocks::of_all(&self.context.heads.statuses());
+            let peers = PeerBlocks::of_all(&self.services.peers.heads.statuses());
             let mut step = plan.next(&peers);
             let phase = self.phase_of(&step, &plan);
             if phase == BackfillPhase::DiskLow {
@@ -154,7 +153,7 @@ impl Backfill<'_> {
     }
 
     fn phase_of(&self, step: &BackfillStep<Peer>, plan: &BackfillPlan) -> BackfillPhase {
-        let has_source = |height| self.context.heads.has_block(height);
+        let has_source = |height| self.services.peers.heads.has_block(height);
         match step {
             BackfillStep::Done => BackfillPhase::Complete,
             // The plan also waits after a request that got no answer.
@@ -174,7 +173,7 @@ impl Backfill<'_> {
     fn finish(&self) -> Result<(), StoreError> {
         self.status.set_phase(BackfillPhase::Complete);
         // Pruning may move the first block before the next check of the hole.
-        Hole::accept(&self.store.dir, self.context.chain.latest())
+        Hole::accept(&self.store.dir, self.services.chain.latest())
     }
 
     /// The readable logs that were set aside, other than the earlier logs.
@@ -191,7 +190,7 @@ impl Backfill<'_> {
     /// Stops at a block that the node's other logs lack, or that is wrong there. Peers are asked for it.
     fn take_own_blocks(&self, plan: &mut BackfillPlan, set_aside: &[(PathBuf, LogReader)]) {
         while let Some(height) = plan.wanted() {
-            let earlier = self.context.chain.earlier_logs.read(height);
+            let earlier = self.services.chain.earlier_logs.read(height);
             let aside = set_aside
                 .iter()
                 .filter_map(|(_, log)| Some(log.read(height).ok()??.payload));
@@ -205,7 +204,7 @@ impl Backfill<'_> {
     /// Creates a plan that begins below the log's lowest block, once that block exists and is indexed. `None` if the node stops before.
     fn create_plan(&mut self) -> Result<Option<BackfillPlan>, StoreError> {
         loop {
-            let chain = self.context.chain;
+            let chain = &self.services.chain;
             if chain.is_indexed_from_first_block() {
                 let first = chain.first_block();
                 let lowest = self.lowest(first.unwrap_or_default())?;
@@ -223,14 +222,14 @@ impl Backfill<'_> {
     }
 
     fn lowest(&self, height: Height) -> Result<Option<CommittedBlock>, StoreError> {
-        let payload = self.context.chain.block_payload(height)?;
+        let payload = self.services.chain.block_payload(height)?;
         Ok(payload.and_then(|payload| CommittedBlock::from_log(&payload).ok()))
     }
 
     fn ask(&mut self, plan: &mut BackfillPlan, request: &BlockRequest<Peer>) {
-        let BackfillContext {
+        let Peers {
             driver, network, ..
-        } = self.context;
+        } = &self.services.peers;
         let wanted = Wanted::Blocks {
             from: request.from,
             max: request.count,
@@ -259,6 +258,7 @@ impl Backfill<'_> {
     }
 
     fn write(&mut self, plan: &mut BackfillPlan) -> Result<(), StoreError> {
+        let monitor = &self.services.monitor;
         let segment = plan.take_segment();
         if let Some(first) = segment.first() {
             let earliest = first.height;
@@ -267,10 +267,10 @@ impl Backfill<'_> {
         }
         self.store.prepender.prepend(&segment)?;
         // The index can be rebuilt from the log, so an error here only affects queries.
-        if let Err(error) = self.context.chain.index_earlier(&segment) {
-            self.context.jobs.fails(Job::IndexOlderBlocks, error);
+        if let Err(error) = self.services.chain.index_earlier(&segment) {
+            monitor.jobs.fails(Job::IndexOlderBlocks, error);
         }
-        self.context.disk.note_backfill();
+        monitor.disk.note_backfill();
         Ok(())
     }
 

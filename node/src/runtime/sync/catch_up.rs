@@ -59,10 +59,10 @@ pub async fn run(
     let mut planner = Planner::new(facts::settings(config), stage);
     while !*stopping.borrow() {
         // The facts hold a state, and so must be dropped before any wait.
-        let step = planner.next(time_since(began), &facts::gather(&services.trust_context()));
+        let step = planner.next(time_since(began), &facts::gather(services));
         match step {
             SyncStep::Wait(time, reason) => {
-                let diagnostics = &services.diagnostics;
+                let diagnostics = &services.monitor.diagnostics;
                 match reason {
                     WaitReason::Undecided => {}
                     WaitReason::BlocksSuffice => diagnostics.set_no_snapshot(None),
@@ -119,8 +119,7 @@ async fn attempt(
     if is_joining {
         tracing::info!("fetching a snapshot");
     }
-    let trust = match trust::find(&services.trust_context(), search, began, cancelled.clone()).await
-    {
+    let trust = match trust::find(services, search, began, cancelled.clone()).await {
         Ok(Some(trust)) => trust,
         Ok(None) => return Ok(None),
         Err(error) if is_joining => return Err(error),
@@ -163,7 +162,7 @@ fn store_snapshot(
     let state = State::after(manifest.header(), tree.clone())
         .map_err(|e| NodeError::Sync(e.to_string()))?;
     let certified = manifest.certified();
-    services.membership.follow(&state);
+    services.peers.membership.follow(&state);
     // It links the validators that this node knew to the present ones, also after it is deleted.
     let tip = services.chain.tip();
     let is_changing = (tip.head.as_ref())

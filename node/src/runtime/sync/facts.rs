@@ -1,7 +1,9 @@
 //! Gathers the arguments of the state machines: the settings, the facts and the time.
 
-use super::parts::TrustContext;
-use crate::{config::Config, runtime::threads::clock};
+use crate::{
+    config::Config,
+    runtime::{services::Services, threads::clock},
+};
 use node_sync::{SyncFacts, Time, planner::SyncSettings};
 use p2p::Peer;
 use std::time::Instant;
@@ -21,16 +23,16 @@ pub fn time_since(began: Instant) -> Time {
     }
 }
 
-pub fn gather<'a>(context: &TrustContext<'a>) -> SyncFacts<'a, Peer> {
-    let TrustContext {
+pub fn gather(services: &Services) -> SyncFacts<'_, Peer> {
+    let Services {
         id,
         chain,
-        network,
-        heads,
+        peers,
         replica,
         snapshots,
         ..
-    } = *context;
+    } = services;
+    let network = &peers.network;
     let connected = network.peers().into_iter().map(|info| info.peer);
     let tip = chain.newest_certified();
     SyncFacts {
@@ -45,8 +47,8 @@ pub fn gather<'a>(context: &TrustContext<'a>) -> SyncFacts<'a, Peer> {
         why_not_voting: replica.why_not_voting(),
         snapshot_chunks: snapshots.newest().map(|newest| newest.chunks),
         connected: connected.map(|peer| (peer, network.key_of(peer))).collect(),
-        peers: heads.statuses(),
-        withholding: context
+        peers: peers.heads.statuses(),
+        withholding: peers
             .driver
             .read(|core, now| core.peers_withholding_blocks(now)),
     }

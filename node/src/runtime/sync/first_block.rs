@@ -6,11 +6,11 @@
 //!
 //! A node without that state, such as a sentry, passes the signatures on ([`relay`]).
 
-use super::{parts::FirstBlockContext, trust::light_block};
+use super::trust::light_block;
 use crate::{
     past::{Past, first_state},
     replica::remote::{RemoteSigner, Signable},
-    runtime::NodeError,
+    runtime::{NodeError, services::Services},
     tasks,
 };
 use futures_util::future::join_all;
@@ -32,7 +32,7 @@ const FAILED: &str = "cannot use the restored state; run `tintype restore` again
 /// Waits for a quorum, and writes the first snapshot. Returns false if the chain has gone on, and no
 /// peer has its first block: then this node joins like a new one.
 pub async fn certify(
-    context: &FirstBlockContext<'_>,
+    services: &Services,
     past: &Past,
     state_file: &Path,
 ) -> Result<bool, NodeError> {
@@ -40,21 +40,24 @@ pub async fn certify(
     let height = first.header.height;
     let mut logged = String::new();
     loop {
-        let has_gone_on = context.chain.highest_certified() > height;
-        if let Some(own) = ask_signer(context, &first).await {
+        let has_gone_on = services.chain.highest_certified() > height;
+        if let Some(own) = ask_signer(services, &first).await {
             add_signatures(&mut first, &own);
             past.set_first_block(&first)
                 .map_err(NodeError::os(FAILED))?;
         }
-        for theirs in blocks_of_peers(context, height).await {
+        for theirs in blocks_of_peers(services, height).await {
             if add_signatures(&mut first, &theirs) {
                 // Peers read them from here, so they also reach validators that are not connected.
                 past.set_first_block(&first)
                     .map_err(NodeError::os(FAILED))?;
             }
         }
-        let lacking = lacking(context, &first);
-        context.diagnostics.set_no_snapshot(lacking.as_deref());
+        let lacking = lacking(services, &first);
+        services
+            .monitor
+            .diagnostics
+            .set_no_snapshot(lacking.as_deref());
         match lacking {
             None => break,
             Some(_) if has_gone_on => return Ok(false),
@@ -67,7 +70,7 @@ pub async fn certify(
         sleep(ASK_EVERY).await;
     }
     let state = first_state::read(state_file, &first.header).map_err(NodeError::os(FAILED))?;
-    let written = context.snapshots.take_now(state, first.certified()).await;
+    let written = services.snapshots.take_now(state, first.certified()).await;
     written.map_err(|error| NodeError::Sync(error.to_string()))?;
     remove_file(state_file)?;
     tracing::info!(%height, "a quorum has signed the first block of the restored chain");
@@ -75,13 +78,13 @@ pub async fn certify(
 }
 
 /// Collects the validators' signatures and shows them to peers, until the chain has begun.
-pub async fn relay(context: &FirstBlockContext<'_>) {
-    let height = context.id.genesis.base_height();
+pub async fn relay(services: &Services) {
+    let height = services.id.genesis.base_height();
     let mut candidates = VecDeque::new();
-    while context.chain.highest_certified() < height {
-        for theirs in blocks_of_peers(context, height).await {
-            if theirs.header.chain == context.id.chain_id
-                && theirs.validators == *context.chain.genesis_validators()
+    while services.chain.highest_certified() < height {
+        for theirs in blocks_of_peers(services, height).await {
+            if theirs.header.chain == services.id.chain_id
+                && theirs.validators == *services.chain.genesis_validators()
             {
                 add_candidate(&mut candidates, &theirs);
             }
@@ -89,7 +92,7 @@ pub async fn relay(context: &FirstBlockContext<'_>) {
         // This node cannot tell which block is the right one, so it shows them in turn.
         candidates.rotate_left(candidates.len().min(1));
         let shown = candidates.front().cloned();
-        context.sync_status.set_relayed_first_block(shown);
+        services.peers.sync_status.set_relayed_first_block(shown);
         sleep(ASK_EVERY).await;
     }
 }
@@ -123,8 +126,8 @@ fn add_candidate(candidates: &mut VecDeque<LightBlock>, theirs: &LightBlock) {
 }
 
 /// The unverified blocks of this height that peers have.
-async fn blocks_of_peers(context: &FirstBlockContext<'_>, height: Height) -> Vec<LightBlock> {
-    let network = context.network;
+async fn blocks_of_peers(services: &Services, height: Height) -> Vec<LightBlock> {
+    let network = &services.peers.network;
     let ask = |info: &PeerInfo| timeout(ANSWER_TIMEOUT, light_block(network, info.peer, height));
     let answers = join_all(network.peers().iter().map(ask)).await;
     let blocks = answers.into_iter().filter_map(|answer| answer.ok()?);
@@ -134,9 +137,9 @@ async fn blocks_of_peers(context: &FirstBlockContext<'_>, height: Height) -> Vec
 }
 
 /// The block with the signature of this node's signer, if it has one and the block lacks that.
-async fn ask_signer(context: &FirstBlockContext<'_>, first: &LightBlock) -> Option<LightBlock> {
-    let signer = Arc::clone(context.signer?);
-    let validator = context.id.public_key.address();
+async fn ask_signer(services: &Services, first: &LightBlock) -> Option<LightBlock> {
+    let signer = Arc::clone(services.signer.as_ref()?);
+    let validator = services.id.public_key.address();
     let mut signatures = first.certificate.signatures.iter();
     (!signatures.any(|signed| signed.validator == validator)).then_some(())?;
     let vote = first.certificate.vote(validator);
@@ -176,15 +179,15 @@ fn add_signatures(own: &mut LightBlock, theirs: &LightBlock) -> bool {
 }
 
 /// Names the validators that have not signed. `None` if a quorum has.
-fn lacking(context: &FirstBlockContext<'_>, first: &LightBlock) -> Option<String> {
+fn lacking(services: &Services, first: &LightBlock) -> Option<String> {
     let signatures = &first.certificate.signatures;
-    let (signed, absent): (Vec<_>, Vec<_>) = context.id.genesis.validators.iter().partition(|v| {
+    let (signed, absent): (Vec<_>, Vec<_>) = services.id.genesis.validators.iter().partition(|v| {
         signatures
             .iter()
             .any(|s| s.validator == v.public_key.address())
     });
     let names: Vec<&str> = absent.iter().map(|v| v.name.as_str()).collect();
     (!first.validators.is_quorum(Power(signed.iter().map(|v| v.power.0).sum()))).then(|| {
-        format!("the restored chain begins when a quorum is up, and still lacks {}; all must have the chain id {}", names.join(", "), context.id.chain_id)
+        format!("the restored chain begins when a quorum is up, and still lacks {}; all must have the chain id {}", names.join(", "), services.id.chain_id)
     })
 }

@@ -9,7 +9,6 @@ pub mod catch_up;
 mod facts;
 pub mod fetch;
 pub mod first_block;
-mod parts;
 pub mod spaces;
 pub mod start;
 pub mod trust;

@@ -67,7 +67,7 @@ pub async fn follow(
             .as_ref()
             .filter(|last| checkpoint.is_none() && trust::has_expired(last.header().time));
         if let Some(last) = expired {
-            trust::report_expired(&services.trust_context(), last.height());
+            trust::report_expired(services, last.height());
             spaces.last_fetch_failed.store(true, Ordering::Relaxed);
             tokio::select! {
                 () = tokio::time::sleep(RETRY_AFTER) => continue,
@@ -80,9 +80,7 @@ pub async fn follow(
                 height_min,
                 checkpoint: None,
             }),
-            _ => {
-                trust::for_new_node(&services.trust_context(), sync.trust, stopping.clone()).await?
-            }
+            _ => trust::for_new_node(services, sync.trust, stopping.clone()).await?,
         };
         let Some(trust) = trust else {
             return Ok(());
@@ -114,7 +112,7 @@ pub async fn follow(
 async fn wait_for_offer(services: &Services, height_min: Height, mut warns: bool) {
     let begun = Instant::now();
     let is_newer = |peer: &PeerStatus| peer.newest_snapshot() >= Some(height_min);
-    while !services.heads.statuses().values().any(is_newer) {
+    while !services.peers.heads.statuses().values().any(is_newer) {
         if warns && begun.elapsed() >= WARN_AFTER {
             warns = false;
             tracing::warn!(
@@ -182,15 +180,16 @@ fn store_and_publish(
 
 /// Shows a snapshot to clients, after its members have taken effect.
 fn show(services: &Services, spaces: &Spaces, snapshot: LoadedSnapshot) -> Result<(), NodeError> {
-    spaces.add(snapshot, |view| services.membership.follow_view(view))
+    spaces.add(snapshot, |view| services.peers.membership.follow_view(view))
 }
 
 /// Reports a space that the newest snapshot lacks. With a misspelt name, the node would look fine.
 fn report_missing(services: &Services, spaces: &Spaces) {
     let Ok(view) = spaces.view(None) else { return };
     let is_missing = |name: &&String| matches!(view.entry::<Space>(name), Ok(None));
+    let jobs = &services.monitor.jobs;
     match spaces.names().iter().find(is_missing) {
-        Some(name) => services.jobs.fails(Job::FollowSpaces, format!("{name:?}")),
-        None => services.jobs.works(Job::FollowSpaces),
+        Some(name) => jobs.fails(Job::FollowSpaces, format!("{name:?}")),
+        None => jobs.works(Job::FollowSpaces),
     }
 }

@@ -51,9 +51,8 @@ pub async fn choose_start(
     let set_origin = |from: &str, height, why: &str| {
         let from = from.into();
         let why = why.into();
-        services
-            .sync_status
-            .set_origin(Origin { from, height, why });
+        let status = &services.peers.sync_status;
+        status.set_origin(Origin { from, height, why });
     };
     let start_from = |state, head: Option<CertifiedHeader>, voting, wal| {
         Decision::Start(Box::new(Start {
@@ -115,10 +114,9 @@ async fn join(
     stopping: watch::Receiver<bool>,
 ) -> Result<SyncEnd, NodeError> {
     let mut joining = pin!(catch_up::run(services, config, Stage::Joining, stopping));
-    let context = services.first_block_context();
     tokio::select! {
         end = &mut joining => end,
-        () = first_block::relay(&context), if services.id.genesis.continues.is_some() => joining.await,
+        () = first_block::relay(services), if services.id.genesis.continues.is_some() => joining.await,
     }
 }
 

@@ -1,10 +1,7 @@
 //! Runs a [`TrustSearch`]: sends its requests for headers, and reports what it finds.
 
-use super::{
-    facts::{self, time_since},
-    parts::TrustContext,
-};
-use crate::runtime::{NodeError, monitoring::jobs::Job, threads::clock};
+use super::facts::{self, time_since};
+use crate::runtime::{NodeError, monitoring::jobs::Job, services::Services, threads::clock};
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use ledger::{
     light::{Checkpoint, LightBlock, TrustRoot},
@@ -30,20 +27,20 @@ const EXPIRED: &str = "no snapshot can be verified: the last block of this node 
                        with --trust HEIGHT:HASH";
 
 /// Reports that no snapshot is fetched because of [`has_expired`]: in the log, and in the status if no peer has the next block.
-pub fn report_expired(context: &TrustContext<'_>, height: Height) {
+pub fn report_expired(services: &Services, height: Height) {
     tracing::warn!(%height, "{EXPIRED}");
-    context.diagnostics.set_needs_trust(EXPIRED);
+    services.monitor.diagnostics.set_needs_trust(EXPIRED);
 }
 
 /// The validators that a node without a state trusts, see [`find`].
 pub async fn for_new_node(
-    context: &TrustContext<'_>,
+    services: &Services,
     checkpoint: Option<Checkpoint>,
     stopping: watch::Receiver<bool>,
 ) -> Result<Option<Trust>, NodeError> {
     let began = Instant::now();
-    let search = TrustSearch::for_new_node(checkpoint, time_since(began), &facts::gather(context));
-    find(context, search, began, stopping).await
+    let search = TrustSearch::for_new_node(checkpoint, time_since(began), &facts::gather(services));
+    find(services, search, began, stopping).await
 }
 
 /// Runs a search whose time is measured from `began`. Returns `None` if the node's last block has
@@ -52,7 +49,7 @@ pub async fn for_new_node(
 /// # Errors
 /// [`NodeError::Trust`] if no peer sends the block that the operator trusts.
 pub async fn find(
-    context: &TrustContext<'_>,
+    services: &Services,
     mut search: TrustSearch<Peer>,
     began: Instant,
     mut stopping: watch::Receiver<bool>,
@@ -65,10 +62,14 @@ pub async fn find(
             Some(answer) = requests.next() => answer,
             _ = stopping.wait_for(|stop| *stop) => return Ok(None),
         };
-        for output in search.handle(time_since(began), &facts::gather(context), input) {
+        for output in search.handle(time_since(began), &facts::gather(services), input) {
             match output {
                 TrustOutput::Ask { peer, height } => requests.push(async move {
-                    let answer = context.driver.fetch(Wanted::Header(height), &[peer]).await;
+                    let answer = services
+                        .peers
+                        .driver
+                        .fetch(Wanted::Header(height), &[peer])
+                        .await;
                     let answer = header_of(answer.map(|(_, response)| response));
                     TrustInput::Header {
                         peer,
@@ -77,20 +78,20 @@ pub async fn find(
                     }
                 }),
                 TrustOutput::KeepHeaders(blocks) => {
-                    let headers = &context.chain.kept_headers;
+                    let headers = &services.chain.kept_headers;
                     let kept = blocks.iter().try_for_each(|block| headers.keep(block));
-                    context.jobs.report(Job::StoreValidators, kept);
+                    services.monitor.jobs.report(Job::StoreValidators, kept);
                 }
                 TrustOutput::CheckpointMissing { checkpoint, why } => {
                     let why = format!(
                         "no peer has sent the trusted block {checkpoint} yet: {why}. Check the \
                          block in --trust or `sync.trust`"
                     );
-                    context.diagnostics.set_needs_trust(&why);
+                    services.monitor.diagnostics.set_needs_trust(&why);
                 }
                 TrustOutput::CheckpointReceived { checkpoint, peer } => {
                     tracing::info!(%checkpoint, %peer, "received the trusted block");
-                    context.diagnostics.set_no_snapshot(None);
+                    services.monitor.diagnostics.set_no_snapshot(None);
                 }
                 TrustOutput::OtherBlock {
                     checkpoint,
@@ -101,7 +102,7 @@ pub async fn find(
                 }
                 TrustOutput::Done(Ok(trust)) => return Ok(Some(trust)),
                 TrustOutput::Done(Err(TrustFailure::Expired(height))) => {
-                    report_expired(context, height);
+                    report_expired(services, height);
                     return Ok(None);
                 }
                 TrustOutput::Done(Err(TrustFailure::NoCheckpoint { checkpoint, why })) => {

@@ -30,7 +30,7 @@ const ASK_EVERY: Duration = Duration::from_secs(1);
 /// Returns an error if this node's chain has another block than the trusted one, and never otherwise.
 pub async fn wait_for_false_block(services: &Services, checkpoint: Checkpoint) -> NodeError {
     let Checkpoint { height, hash } = checkpoint;
-    let check = &services.diagnostics.trust_check;
+    let check = &services.monitor.diagnostics.trust_check;
     *lock(check) = TrustCheck::Due(height);
     while services
         .head()
@@ -59,7 +59,7 @@ pub async fn wait_for_false_block(services: &Services, checkpoint: Checkpoint) -
     // A block from before a restore is never pruned.
     if block.header.chain == services.id.chain_id {
         let kept = services.chain.kept_headers.keep(&block);
-        services.jobs.report(Job::StoreValidators, kept);
+        services.monitor.jobs.report(Job::StoreValidators, kept);
     }
     *lock(check) = TrustCheck::Passed;
     std::future::pending().await
@@ -74,7 +74,7 @@ fn own_block(services: &Services, height: Height) -> Option<LightBlock> {
 }
 
 async fn block_of_peers(services: &Services, checkpoint: Checkpoint) -> Option<LightBlock> {
-    for (peer, status) in services.heads.statuses() {
+    for (peer, status) in services.peers.heads.statuses() {
         if status.has_block(checkpoint.height)
             && let Some(block) = block_of_peer(services, peer, checkpoint).await
         {
@@ -92,11 +92,11 @@ async fn block_of_peer(
     checkpoint: Checkpoint,
 ) -> Option<LightBlock> {
     let own = services.head()?.header;
-    let block = light_block(&services.network, peer, checkpoint.height).await?;
+    let block = light_block(&services.peers.network, peer, checkpoint.height).await?;
     let is_proven = match TrustedHeader::block(checkpoint, block.clone()) {
         Ok(trusted) => {
             let root = TrustRoot::Header(trusted);
-            let reached = follow_peer(&services.network, &root, peer, own.height).await?;
+            let reached = follow_peer(&services.peers.network, &root, peer, own.height).await?;
             reached.header == own
         }
         Err(_) => {

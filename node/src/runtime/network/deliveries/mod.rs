@@ -15,11 +15,10 @@ mod consensus;
 
 use super::{
     envelopes::{self, EnvelopeFilter},
-    gossip_context::GossipContext,
     statuses,
 };
 use crate::runtime::{
-    monitoring::{alarms::Alarms, instruments::DropReason},
+    monitoring::instruments::DropReason,
     services::Services,
     threads::{
         verifying_threads,
@@ -67,7 +66,7 @@ impl DeliveryThreads {
         let weak = || Arc::downgrade(services);
         let vote_service = weak();
         let attestation_service = weak();
-        let mut checker = MessageChecker::new(services.signatures.clone());
+        let mut checker = MessageChecker::new(services.intake.signatures.clone());
         let check_votes = move |batch: Vec<Delivery>, _| {
             let waited = batch
                 .first()
@@ -77,18 +76,15 @@ impl DeliveryThreads {
             let _ = replica_starts.recv_timeout(WAIT_FOR_REPLICA_MAX.saturating_sub(waited));
             if let Some(services) = vote_service.upgrade() {
                 let batch = batch.into_iter();
-                consensus::check(
-                    &services.gossip_context(),
-                    &mut checker,
-                    batch,
-                    |peer, heartbeat| statuses::record_heartbeat(&services, peer, heartbeat),
-                );
+                consensus::check(&services, &mut checker, batch, |peer, heartbeat| {
+                    statuses::record_heartbeat(&services, peer, heartbeat)
+                });
             }
         };
         let check_attestations = move |batch: Vec<Delivery>, _| {
             if let Some(services) = attestation_service.upgrade() {
                 for delivery in &batch {
-                    check_attestation(&services.gossip_context(), &services.alarms, delivery);
+                    check_attestation(&services, delivery);
                 }
             }
         };
@@ -100,8 +96,7 @@ impl DeliveryThreads {
                 if let Some(services) = services.upgrade() {
                     let count = batch.len();
                     let batch = batch.into_iter();
-                    let context = services.gossip_context();
-                    envelopes::check(&context, &filter, batch, turns, services.is_far_behind());
+                    envelopes::check(&services, &filter, batch, turns);
                     services.replica.envelopes().record_checked(count);
                 }
             }
@@ -125,38 +120,39 @@ impl DeliveryThreads {
     }
 
     /// Queues a message to be checked. If there is no room, it is ignored.
-    pub fn enqueue(&self, context: &GossipContext<'_>, delivery: Delivery) {
+    pub fn enqueue(&self, services: &Services, delivery: Delivery) {
         let channel = delivery.channel;
         let left_out = match channel {
             Channel::Consensus => self.consensus.enqueue(delivery),
             Channel::Transactions => {
                 let queued = self.transactions.enqueue(delivery);
-                queued.map(|()| context.replica.envelopes().record_queued())
+                queued.map(|()| services.replica.envelopes().record_queued())
             }
             Channel::Attestations => self.attestations.enqueue(delivery),
         };
         if let Err(delivery) = left_out {
-            context.drop_delivery(&delivery, DropReason::QueueFull);
+            services.drop_delivery(&delivery, DropReason::QueueFull);
         }
     }
 }
 
 /// Checks an attested state root. Only validators' attestations count, since anybody can create keys at no cost. Each validator may
 /// attest one root for each height, so that it cannot make others check and forward more.
-fn check_attestation(context: &GossipContext<'_>, alarms: &Alarms, delivery: &Delivery) {
+fn check_attestation(services: &Services, delivery: &Delivery) {
     let Ok(attestation) = Attestation::decode(&delivery.data) else {
-        return context.drop_delivery(delivery, DropReason::Malformed);
+        return services.drop_delivery(delivery, DropReason::Malformed);
     };
     let Attestation { claim, node, .. } = attestation.claim();
     let node = *node;
     let height = claim.height;
-    let chain = context.chain;
+    let chain = &services.chain;
     if !chain.is_validator(&node) {
-        return context.drop_delivery(delivery, DropReason::UnknownSigner);
+        return services.drop_delivery(delivery, DropReason::UnknownSigner);
     }
     let forward = || {
-        let network = context.network;
-        let receivers = context
+        let network = &services.peers.network;
+        let receivers = services
+            .peers
             .driver
             .read(|core, _| core.attestation_receivers(&node));
         if receivers.is_empty() && network.key_of(delivery.from) == node {
@@ -170,11 +166,11 @@ fn check_attestation(context: &GossipContext<'_>, alarms: &Alarms, delivery: &De
         return forward();
     }
     if !chain.needs_attestation(&node, height) {
-        return context.drop_delivery(delivery, DropReason::Superfluous);
+        return services.drop_delivery(delivery, DropReason::Superfluous);
     }
-    let Ok(attestation) = attestation.verify(&context.id.chain_id) else {
-        return context.drop_delivery(delivery, DropReason::Forged);
+    let Ok(attestation) = attestation.verify(&services.id.chain_id) else {
+        return services.drop_delivery(delivery, DropReason::Forged);
     };
     forward();
-    chain.record_attestation(attestation, alarms);
+    chain.record_attestation(attestation, &services.monitor.alarms);
 }

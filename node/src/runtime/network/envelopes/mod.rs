@@ -12,13 +12,16 @@
 //!
 //! Envelopes that exceed a budget are ignored, and no peer is penalized.
 
-use super::{budget::Budget, gossip_context::GossipContext};
+use super::budget::Budget;
 use crate::{
     replica::{Forwarding, Input},
     runtime::{
         lock,
         monitoring::instruments::DropReason,
-        services::replica_handle::{ReplicaRequest, ReportAccepted},
+        services::{
+            Services,
+            replica_handle::{ReplicaRequest, ReportAccepted},
+        },
         threads::work_queue::Turns,
     },
 };
@@ -192,67 +195,66 @@ struct OpenedEnvelope {
 /// Checks envelopes, all their transactions in one batch, and passes these to the replica.
 /// A node that is far behind forwards none, since its peers may no longer be members.
 pub fn check(
-    context: &GossipContext<'_>,
+    services: &Services,
     filter: &Arc<EnvelopeFilter>,
     batch: impl Iterator<Item = Delivery>,
     turns: Turns,
-    is_far_behind: bool,
 ) {
+    let is_far_behind = services.is_far_behind();
     // Of two copies of an envelope, the one that arrived later must be dropped.
     turns.begin.wait();
-    let opened = batch.filter_map(|delivery| open(context, filter, delivery));
+    let opened = batch.filter_map(|delivery| open(services, filter, delivery));
     let (envelopes, transactions): (Vec<_>, Vec<_>) = opened.unzip();
     drop(turns.begin);
-    let verdicts = verify_sources(transactions, &context.id.chain_id);
-    if let Some(state) = context.chain.newest_state() {
+    let verdicts = verify_sources(transactions, &services.id.chain_id);
+    if let Some(state) = services.chain.newest_state() {
         let verified = verdicts.iter().flatten().flatten();
         state.prefetch(verified.map(|transaction| &**transaction));
     }
     // Another thread may still verify an earlier envelope, with a payment that funds one of these.
     turns.finish.wait();
     for (envelope, verdicts) in envelopes.into_iter().zip(verdicts) {
-        pass_on(context, envelope, verdicts, is_far_behind);
+        pass_on(services, envelope, verdicts, is_far_behind);
     }
 }
 
 fn open(
-    context: &GossipContext<'_>,
+    services: &Services,
     filter: &Arc<EnvelopeFilter>,
     delivery: Delivery,
 ) -> Option<(OpenedEnvelope, Vec<Untrusted<SignedTransaction>>)> {
-    let dropped = |reason| context.drop_delivery(&delivery, reason);
+    let (network, driver) = (&services.peers.network, &services.peers.driver);
+    let dropped = |reason| services.drop_delivery(&delivery, reason);
     let envelope = Envelope::decode(&delivery.data);
     let envelope = envelope.map_err(|_| dropped(DropReason::Malformed)).ok()?;
-    let newest = context.chain.newest_state();
-    let Some(state) = newest.filter(|_| context.replica.is_running()) else {
+    let newest = services.chain.newest_state();
+    let Some(state) = newest.filter(|_| services.replica.is_running()) else {
         dropped(DropReason::NotReady);
         return None;
     };
     let claimed = envelope.claim();
     // A false claim to be a validator is detected below, and no node forwards it.
-    let origin = context.network.validator_of(&claimed.id.origin);
+    let origin = network.validator_of(&claimed.id.origin);
     let from_validator = state.next_validators().get(&origin.address()).is_some();
     let contents_cost = contents_cost(claimed.transactions.len(), delivery.data.len());
-    let forwarder = (!from_validator).then(|| context.network.address_of(delivery.from));
+    let forwarder = (!from_validator).then(|| network.address_of(delivery.from));
     if let Err(reason) = filter.admit(claimed, contents_cost, forwarder, &state) {
-        let from = context.network.key_of(delivery.from);
-        let is_requested = context
-            .driver
-            .read(|core, _| core.is_source(&from, &origin));
+        let from = network.key_of(delivery.from);
+        let is_requested = driver.read(|core, _| core.is_source(&from, &origin));
         // A relay could repeat one envelope without end, and each copy costs a signature.
         let is_affordable = || {
             let cost = self::contents_cost(1, delivery.data.len());
-            let address = context.network.address_of(delivery.from);
+            let address = network.address_of(delivery.from);
             from == origin || filter.admits_other(address, cost, Instant::now())
         };
         if is_requested && is_affordable() {
-            skip_requested(context, &delivery, envelope, reason);
+            skip_requested(services, &delivery, envelope, reason);
         } else {
             dropped(reason);
         }
         return None;
     }
-    let envelope = envelope.verify_origin(&context.id.chain_id);
+    let envelope = envelope.verify_origin(&services.id.chain_id);
     let envelope = envelope.map_err(|_| dropped(DropReason::Forged)).ok()?;
     let filter = Arc::clone(filter);
     let bytes = delivery.data.len();
@@ -285,34 +287,29 @@ fn open(
 
 /// Drops an envelope that this node has subscribed to. Its sender is not at fault, and has not fallen behind.
 fn skip_requested(
-    context: &GossipContext<'_>,
+    services: &Services,
     delivery: &Delivery,
     envelope: Untrusted<Envelope>,
     reason: DropReason,
 ) {
+    let (network, driver) = (&services.peers.network, &services.peers.driver);
     let id = envelope.claim().id;
     let is_first_hand = id.origin == delivery.from.public_key();
-    if !is_first_hand && envelope.verify_origin(&context.id.chain_id).is_err() {
-        return context.drop_delivery(delivery, DropReason::Forged);
+    if !is_first_hand && envelope.verify_origin(&services.id.chain_id).is_err() {
+        return services.drop_delivery(delivery, DropReason::Forged);
     }
-    context.instruments.count_dropped(reason);
-    context
-        .network
-        .verdict(delivery.id, delivery.from, Verdict::Keep);
-    context.driver.step(NetworkInput::Envelope {
-        from: context.network.key_of(delivery.from),
-        origin: context.network.validator_of(&id.origin),
+    services.monitor.instruments.count_dropped(reason);
+    network.verdict(delivery.id, delivery.from, Verdict::Keep);
+    driver.step(NetworkInput::Envelope {
+        from: network.key_of(delivery.from),
+        origin: network.validator_of(&id.origin),
         id,
         bytes: None,
     });
 }
 
-fn pass_on(
-    context: &GossipContext<'_>,
-    envelope: OpenedEnvelope,
-    verdicts: Verdicts,
-    is_far_behind: bool,
-) {
+fn pass_on(services: &Services, envelope: OpenedEnvelope, verdicts: Verdicts, is_far_behind: bool) {
+    let (network, driver) = (&services.peers.network, &services.peers.driver);
     let OpenedEnvelope {
         delivery,
         id,
@@ -321,18 +318,21 @@ fn pass_on(
         from_validator,
         settle,
     } = envelope;
-    let verdict = |verdict| context.network.verdict(delivery.id, delivery.from, verdict);
+    let verdict = |verdict| network.verdict(delivery.id, delivery.from, verdict);
     let Ok(transactions) = verdicts.into_iter().collect::<Result<Vec<_>, _>>() else {
         // This is the fault of the origin, which has signed the envelope, and not of the peer that forwarded it.
         verdict(Verdict::Ignore);
-        context.instruments.count_dropped(DropReason::Forged);
+        services
+            .monitor
+            .instruments
+            .count_dropped(DropReason::Forged);
         settle(0);
-        if let Some(origin) = context.network.peer_of(&origin) {
-            context.network.penalize(origin, p2p::Fault::Forged);
+        if let Some(origin) = network.peer_of(&origin) {
+            network.penalize(origin, p2p::Fault::Forged);
         }
         return;
     };
-    let from = context.network.key_of(delivery.from);
+    let from = network.key_of(delivery.from);
     verdict(Verdict::Keep);
     let input = if from_validator {
         Input::ValidatorTransactions {
@@ -343,7 +343,7 @@ fn pass_on(
         let forwarding = if is_far_behind {
             Forwarding::Keep
         } else {
-            context.driver.read(|core, _| core.forwarding(&from, &id))
+            driver.read(|core, _| core.forwarding(&from, &id))
         };
         Input::FollowerTransactions {
             transactions,
@@ -356,12 +356,15 @@ fn pass_on(
         report_accepted: Some(settle),
         permit: delivery.permit,
     };
-    if !context.replica.send(request) {
-        context.instruments.count_dropped(DropReason::QueueFull);
+    if !services.replica.send(request) {
+        services
+            .monitor
+            .instruments
+            .count_dropped(DropReason::QueueFull);
     }
     // Last, because this may release a block that waits for these transactions.
     if from_validator {
-        context.driver.step(NetworkInput::Envelope {
+        driver.step(NetworkInput::Envelope {
             from,
             origin,
             id,

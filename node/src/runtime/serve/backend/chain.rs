@@ -57,7 +57,7 @@ impl ChainReader for PinnedNode<'_> {
         else {
             return committed;
         };
-        let pending = self.services.transactions.pending().into_iter();
+        let pending = self.services.intake.transactions.pending().into_iter();
         let mut pending = pending.filter(|id| prefix.matches(&(*id).into()));
         match (pending.next(), pending.next()) {
             (Some(id), None) => Ok(id),
@@ -68,10 +68,10 @@ impl ChainReader for PinnedNode<'_> {
 
     fn transaction(&self, id: &TxId) -> TransactionStatus {
         let state = self.chain.tip().state.as_ref();
-        if state.is_some_and(|state| self.services.upgrades.is_waiting(id, state)) {
+        if state.is_some_and(|state| self.services.intake.upgrades.is_waiting(id, state)) {
             return TransactionStatus::Pending;
         }
-        let status = self.services.transactions.status(id);
+        let status = self.services.intake.transactions.status(id);
         if let TransactionStatus::Committed(at) = &status {
             self.chain.note_height(at.height);
             if at.height > self.chain.height() && self.chain.is_outdated() {
@@ -103,19 +103,20 @@ impl ChainReader for PinnedNode<'_> {
     }
 
     fn upgrade(&self) -> Result<Upgrade, ReadError> {
-        if let Some(why) = self.services.alarms.needs_upgrade() {
+        if let Some(why) = self.services.monitor.alarms.needs_upgrade() {
             return Err(ReadError::NotReady(why));
         }
         let state = self.chain.tip().state.as_ref().ok_or_else(no_state)?;
-        let following = self.services.heads.following(state.height());
+        let following = self.services.peers.heads.following(state.height());
         let genesis = &self.services.id.genesis;
-        let network = &self.services.network;
+        let network = &self.services.peers.network;
         let mut upgrade = self
             .services
+            .intake
             .upgrades
             .describe(state, genesis, network, &following);
         for node in following.into_iter().chain([network.local()]) {
-            let candidate = self.services.stand_ins.candidate(&node.public_key());
+            let candidate = self.services.peers.stand_ins.candidate(&node.public_key());
             let future = candidate.map(|signed| signed.claim.validator.address());
             upgrade.connected.extend(future);
             upgrade.following.extend(future);

@@ -101,36 +101,39 @@ impl Backend for Services {
     }
 
     fn is_connected(&self, node: &PublicKey) -> Option<bool> {
-        let peer = self
-            .network
-            .peer_of(node)
-            .filter(|_| self.spaces.is_none())?;
-        Some(self.network.reaches(peer))
+        let network = &self.peers.network;
+        let peer = network.peer_of(node).filter(|_| self.spaces.is_none())?;
+        Some(network.reaches(peer))
     }
 
     fn is_private(&self) -> bool {
-        self.membership.is_private()
+        self.peers.membership.is_private()
     }
 
     fn is_member(&self, key: &PublicKey) -> bool {
-        self.membership.has(key)
+        self.peers.membership.has(key)
     }
 
     fn charts(&self) -> Vec<ChartSample> {
         match self.spaces {
             Some(_) => Vec::new(),
-            None => self.charts.samples(),
+            None => self.monitor.charts.samples(),
         }
     }
 
     fn why_abandoned(&self) -> Option<String> {
-        let proof = self.diagnostics.went_back();
+        let proof = self.monitor.diagnostics.went_back();
         let proof = proof.map(|proof| proof.to_string());
         proof.or_else(|| Health::of(self).lost_blocks())
     }
 
     fn last_vote_age(&self, validator: &PublicKey) -> Option<std::time::Duration> {
-        Some(self.absence.last_vote_at(&validator.address())?.elapsed())
+        Some(
+            self.monitor
+                .absence
+                .last_vote_at(&validator.address())?
+                .elapsed(),
+        )
     }
 
     fn attestations(&self, height: Height) -> Vec<Attestation> {
@@ -138,7 +141,7 @@ impl Backend for Services {
     }
 
     fn outages(&self) -> Outages {
-        self.absence.outages()
+        self.monitor.absence.outages()
     }
 
     fn subscribe(&self) -> broadcast::Receiver<Event> {

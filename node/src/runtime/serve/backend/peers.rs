@@ -22,10 +22,10 @@ impl PinnedNode<'_> {
         );
         let describe = |info: PeerInfo| {
             let own = info.peer.public_key();
-            let key = services.network.key_of(info.peer);
+            let key = services.peers.network.key_of(info.peer);
             let validator = validators.get(&key.address()).map(|_| key);
-            let is_listed = services.membership.lists(&own);
-            let role = if services.membership.is_private() && !is_listed {
+            let is_listed = services.peers.membership.lists(&own);
+            let role = if services.peers.membership.is_private() && !is_listed {
                 "source"
             } else if validator.is_some() {
                 "validator"
@@ -44,26 +44,34 @@ impl PinnedNode<'_> {
                 version: info.software.map(|theirs| theirs.version),
             }
         };
-        let peers = services.network.peers().into_iter().map(describe).collect();
+        let peers = services
+            .peers
+            .network
+            .peers()
+            .into_iter()
+            .map(describe)
+            .collect();
         Peers { peers }
     }
 
     pub(super) fn listed_nodes(&self) -> Nodes {
         let services = self.services;
         let genesis = &services.id.genesis;
-        let roster = services.membership.roster();
+        let roster = services.peers.membership.roster();
         let names = self
             .state(None)
             .ok()
             .and_then(|view| view.validator_names(genesis).ok());
         let names = names.unwrap_or_else(|| ValidatorNames::of_genesis(genesis));
         let peers = services
+            .peers
             .network
             .peers()
             .into_iter()
             .map(|info| info.peer.public_key());
         let connected: BTreeSet<PublicKey> = peers.chain([services.id.node_key]).collect();
         let certified = services
+            .peers
             .stand_ins
             .valid(&services.chain)
             .into_iter()
@@ -84,14 +92,14 @@ impl PinnedNode<'_> {
         let mut seen = BTreeSet::new();
         for mut node in validators.chain(others.map(ListedNode::new)) {
             node.connected = connected.contains(&node.node_key);
-            let is_silent = |key: PublicKey| !services.absence.is_relayed(&key.address());
+            let is_silent = |key: PublicKey| !services.monitor.absence.is_relayed(&key.address());
             node.missing = sees_votes && !node.connected && node.validator.is_some_and(is_silent);
             document
                 .nodes
                 .extend(seen.insert(node.node_key).then_some(node));
         }
-        services.directory.observe(&services.network);
-        services.directory.describe(&mut document.nodes);
+        services.peers.directory.observe(&services.peers.network);
+        services.peers.directory.describe(&mut document.nodes);
         document
             .nodes
             .sort_by_cached_key(|node| (node.validator.is_none(), node.name.clone()));

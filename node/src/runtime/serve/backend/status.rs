@@ -52,7 +52,7 @@ impl NodeView for PinnedNode<'_> {
         }
         let state = self.chain.tip().state.as_ref();
         let protocol = state.map_or(0, State::protocol_version);
-        let supported = self.services.upgrades.software.chain_protocol;
+        let supported = self.services.intake.upgrades.software.chain_protocol;
         self.health().metrics(&status, protocol, supported)
     }
 }
@@ -66,8 +66,8 @@ impl PinnedNode<'_> {
         let services = self.services;
         let tip = self.chain.tip();
         let head = tip.head.as_ref().map(|head| &head.header);
-        let peers = services.network.peers().len();
-        let listening = services.network.listening();
+        let peers = services.peers.network.peers().len();
+        let listening = services.peers.network.listening();
         let sync = services.progress_from(tip.height);
         let stalled = services.chain.stalled();
         let snapshot = services.snapshots.newest();
@@ -86,13 +86,13 @@ impl PinnedNode<'_> {
         let ready = tip.has_committed()
             && sync.is_none()
             && !services.may_lag_with_peers(tip)
-            && !services.diagnostics.awaits_trust_check(tip.height)
+            && !services.monitor.diagnostics.awaits_trust_check(tip.height)
             && !cut_off
             && !prepares_signer
             && stalled.is_none()
             && alarm.is_none()
-            && services.diagnostics.went_back().is_none()
-            && services.alarms.needs_upgrade().is_none();
+            && services.monitor.diagnostics.went_back().is_none()
+            && services.monitor.alarms.needs_upgrade().is_none();
         Status {
             name: services.id.name.clone(),
             public_key: services.id.public_key,
@@ -103,7 +103,7 @@ impl PinnedNode<'_> {
             voting: services.replica.is_voting(),
             height: tip.height,
             earliest_block,
-            backfill: services.backfill.as_ref().map(|backfill| Backfill {
+            backfill: services.peers.backfill.as_ref().map(|backfill| Backfill {
                 earliest: earliest_block,
                 target: earliest_block
                     .filter(|_| backfill.phase() == BackfillPhase::Complete)
@@ -118,27 +118,27 @@ impl PinnedNode<'_> {
             p2p: listening.iter().map(ToString::to_string).collect(),
             mempool: services.replica.mempool_count() as u64,
             snapshot,
-            origin: services.sync_status.origin(),
+            origin: services.peers.sync_status.origin(),
             sync,
-            fetched: services.sync_status.fetched(),
+            fetched: services.peers.sync_status.fetched(),
             alarm,
             disputed: services.chain.disputed().as_ref().map(State::height),
             round: services.replica.round(),
             stands_still_seconds: stalled.map(|since| since.as_secs()),
             problems: diagnosis.problems.iter().map(ToString::to_string).collect(),
             problem_details: diagnosis.problems,
-            votes_included: services.vote_inclusion.recent(),
+            votes_included: services.monitor.vote_inclusion.recent(),
             ready,
             spaces: Vec::new(),
-            absence: services.absence.absence(),
+            absence: services.monitor.absence.absence(),
             // The API sets it when it answers.
             clock: None,
             last_block_sent_transactions: tip.sent_transactions,
-            private: services.membership.is_private(),
+            private: services.peers.membership.is_private(),
             signer: services.signer_status(),
             remedies: diagnosis.remedies,
             notices: health.notices(),
-            faults: services.faults.as_ref().map(|faults| faults.active()),
+            faults: services.peers.faults.as_ref().map(|faults| faults.active()),
         }
     }
 
@@ -157,16 +157,16 @@ impl PinnedNode<'_> {
             block_time: head.as_ref().map(|head| head.time),
             state_root: head.as_ref().map(|head| head.state_root),
             snapshot: None,
-            sync: services.sync_status.snapshot_progress(),
+            sync: services.peers.sync_status.snapshot_progress(),
             // This node fetches each snapshot, so there is always a last one.
             fetched: None,
             alarm: None,
             stands_still_seconds: None,
             ready: head.is_some()
                 && status.peers > 0
-                && services.diagnostics.went_back().is_none()
+                && services.monitor.diagnostics.went_back().is_none()
                 && !spaces.last_fetch_failed()
-                && services.alarms.needs_upgrade().is_none(),
+                && services.monitor.alarms.needs_upgrade().is_none(),
             spaces: spaces.names().to_vec(),
             ..status
         }

@@ -24,7 +24,7 @@ impl Submitter for Services {
     }
 
     fn wait_for(&self, id: TxId, timeout: Duration) -> BoxFuture<'_, TransactionStatus> {
-        Box::pin(self.transactions.wait_for(id, timeout))
+        Box::pin(self.intake.transactions.wait_for(id, timeout))
     }
 
     fn preview(&self, transaction: Untrusted<SignedTransaction>) -> Result<Preview, Refusal> {
@@ -37,11 +37,11 @@ impl Submitter for Services {
     fn approve_upgrade(&self, approval: Untrusted<SignedTransaction>) -> Result<(), Refusal> {
         let state = self.chain.newest_state();
         let state = state.ok_or_else(|| Refusal::NotReady(NO_STATE.into()))?;
-        self.upgrades.add(approval, &state)
+        self.intake.upgrades.add(approval, &state)
     }
 
     fn pending_ids(&self) -> Vec<TxId> {
-        self.transactions.pending()
+        self.intake.transactions.pending()
     }
 
     fn pending_transactions(&self, ids: Vec<TxId>) -> BoxFuture<'_, Vec<SignedTransaction>> {
@@ -55,7 +55,7 @@ impl Submitter for Services {
     }
 
     fn pictured(&self, height: Height, after: TxId) -> Vec<VerifiedTransaction> {
-        self.pictured.of_picture(height, after)
+        self.intake.pictured.of_picture(height, after)
     }
 }
 
@@ -68,8 +68,11 @@ impl Services {
             .iter()
             .map(|t| (t.id(), t.claim().transaction.last_valid));
         let sent: Vec<(TxId, Height)> = sent.collect();
-        let refused =
-            |(id, last_valid), why| self.transactions.status_of_refused(&id, last_valid, why);
+        let refused = |(id, last_valid), why| {
+            self.intake
+                .transactions
+                .status_of_refused(&id, last_valid, why)
+        };
         let verdicts = match self.verify(transactions).await {
             Ok(verdicts) => verdicts,
             Err(why) => {
@@ -102,11 +105,11 @@ impl Services {
 
     /// Verifies the signatures. Fails if this node accepts no transactions at the moment.
     async fn verify(&self, transactions: Vec<IdentifiedTransaction>) -> Result<Verdicts, Refusal> {
-        let verdicts = self.verifier.verify(transactions).await;
+        let verdicts = self.intake.verifier.verify(transactions).await;
         if !self.replica.is_running() {
             return Err(Refusal::NotReady(NO_STATE.into()));
         }
-        match self.alarms.needs_upgrade() {
+        match self.monitor.alarms.needs_upgrade() {
             Some(why) => Err(Refusal::NotReady(why)),
             None => verdicts.ok_or_else(stopping),
         }
@@ -128,7 +131,7 @@ impl Services {
         if accepted.is_empty() {
             return Ok(());
         }
-        let tracker = Arc::clone(&self.transactions);
+        let tracker = Arc::clone(&self.intake.transactions);
         let height = self.chain.latest();
         let stored = tasks::spawn_blocking(move || tracker.store(height, &accepted)).await;
         let stored = stored.unwrap_or_else(|_| Err("the node is stopping".into()));

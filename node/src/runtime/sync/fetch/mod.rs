@@ -2,7 +2,6 @@
 
 mod requests;
 
-use super::parts::FetchContext;
 use crate::{
     handle::SyncProgress,
     runtime::{NodeError, services::Services, threads::background},
@@ -62,16 +61,14 @@ pub async fn fetch(
     let shared = Arc::clone(services);
     let checkpoint = request.trust.checkpoint.clone();
     let run = move || match start_threads(&shared) {
-        Ok(threads) => {
-            SnapshotFetcher::new(shared.fetch_context(), request, threads, stopping)?.run()
-        }
+        Ok(threads) => SnapshotFetcher::new(&shared, request, threads, stopping)?.run(),
         Err(error) => {
             tracing::warn!(%error, "cannot fetch a snapshot now");
             Ok(None)
         }
     };
     let fetched = tasks::spawn_blocking(run).await;
-    services.sync_status.set_progress(None);
+    services.peers.sync_status.set_progress(None);
     let fetched =
         fetched.map_err(|_| NodeError::Crashed("the thread that fetches snapshots"))??;
     if let (Some(_), Some(checked)) = (&fetched, checkpoint) {
@@ -89,7 +86,7 @@ enum FetchStep {
 
 /// A joiner with everything that it needs to fetch a snapshot.
 struct SnapshotFetcher<'a> {
-    context: FetchContext<'a>,
+    services: &'a Services,
     joiner: Joiner<Peer>,
     begun: Instant,
     inputs: Receiver<Input<Peer>>,
@@ -126,12 +123,12 @@ fn start_threads(services: &Services) -> Result<(Arc<rayon::ThreadPool>, ChunkWr
 
 impl<'a> SnapshotFetcher<'a> {
     fn new(
-        context: FetchContext<'a>,
+        services: &'a Services,
         request: FetchRequest,
         (verifiers, writer): (Arc<rayon::ThreadPool>, ChunkWriter),
         stopping: watch::Receiver<bool>,
     ) -> Result<Self, NodeError> {
-        let snapshots = context.snapshots;
+        let snapshots = &services.snapshots;
         let FetchRequest {
             trust,
             scope,
@@ -139,7 +136,7 @@ impl<'a> SnapshotFetcher<'a> {
         } = request;
         let is_whole = scope == Scope::Whole;
         let config =
-            download::joiner_config(trust, scope, context.id.chain_id, &context.id.genesis);
+            download::joiner_config(trust, scope, services.id.chain_id, &services.id.genesis);
         let resume = snapshots
             .read_sync_target()?
             .and_then(|target| download::resumable(target, &config));
@@ -157,11 +154,11 @@ impl<'a> SnapshotFetcher<'a> {
         // There may be many unknown peers, but only a limited number of validators.
         let keys = config.trusted.iter().map(|validator| &validator.public_key);
         let validators = keys
-            .filter_map(|key| context.network.peer_of(key))
+            .filter_map(|key| services.peers.network.peer_of(key))
             .collect();
         let (input_sender, inputs) = channel();
         let joiner = Joiner::new(config, 0, snapshots.chunk_ids(), resume, previous);
-        let mut joiner = joiner.with_banned_peers(context.banned_peers.all());
+        let mut joiner = joiner.with_banned_peers(services.peers.banned.all());
         joiner.prefer(validators);
         Ok(Self {
             joiner,
@@ -177,7 +174,7 @@ impl<'a> SnapshotFetcher<'a> {
             pin: Some(pin),
             verifiers,
             fetching: Instant::now(),
-            context,
+            services,
         })
     }
 
@@ -188,11 +185,11 @@ impl<'a> SnapshotFetcher<'a> {
             if is_cancelled(&self.stopping) {
                 return Ok(None);
             }
-            let own = self.context.chain.latest();
+            let own = self.services.chain.latest();
             let Some(tick) = download::tick_interval(&self.joiner, own) else {
                 tracing::info!("the blocks were faster than the snapshot");
                 self.writer.finish()?;
-                self.context.snapshots.clear_sync_target()?;
+                self.services.snapshots.clear_sync_target()?;
                 return Ok(None);
             };
             // Time must pass for the joiner, even if there are always more inputs.
@@ -210,7 +207,10 @@ impl<'a> SnapshotFetcher<'a> {
             let now_ms = u64::try_from(self.begun.elapsed().as_millis()).unwrap_or(u64::MAX);
             if let Some(why) = self.joiner.search_problem(now_ms, SEARCH_PATIENCE_MS) {
                 let why = format!("none of the offered snapshots could be verified yet: {why}");
-                self.context.diagnostics.set_no_snapshot(Some(&why));
+                self.services
+                    .monitor
+                    .diagnostics
+                    .set_no_snapshot(Some(&why));
             }
             for output in self.joiner.handle(now_ms, input) {
                 match self.apply_output(output)? {
@@ -223,7 +223,7 @@ impl<'a> SnapshotFetcher<'a> {
     }
 
     fn pass_offers(&mut self) {
-        for input in self.offers.inputs(self.context.heads.statuses()) {
+        for input in self.offers.inputs(self.services.peers.heads.statuses()) {
             let _ = self.input_sender.send(input);
         }
     }
@@ -248,22 +248,22 @@ impl<'a> SnapshotFetcher<'a> {
             }
             Output::Target(manifest) => {
                 (self.target, self.fetching) = (manifest.id(), Instant::now());
-                self.context.diagnostics.set_no_snapshot(None);
+                self.services.monitor.diagnostics.set_no_snapshot(None);
                 tracing::info!(
                     height = %manifest.height(), root = %manifest.root(),
                     chunks = manifest.chunks().len(), bytes = manifest.totals().bytes,
                     "fetching the chunks of a snapshot"
                 );
                 let needed = self.joiner.previous().into_iter().chain([&manifest]);
-                self.pin = Some(self.context.snapshots.pin(needed));
+                self.pin = Some(self.services.snapshots.pin(needed));
                 if self.keeps_target {
-                    self.context.snapshots.set_sync_target(&manifest)?;
+                    self.services.snapshots.set_sync_target(&manifest)?;
                 }
             }
             Output::Ban { peer, fault } => self.ban(peer, &fault),
             Output::Progress { progress, sources } => {
                 let progress = self.sync_progress(&progress, sources);
-                self.context.sync_status.set_progress(Some(progress));
+                self.services.peers.sync_status.set_progress(Some(progress));
             }
             Output::Done { tree, manifest } => {
                 return Ok(FetchStep::Done(LoadedSnapshot { manifest, tree }));
@@ -275,10 +275,9 @@ impl<'a> SnapshotFetcher<'a> {
 
     fn ban(&self, peer: Peer, fault: &ProvenFault) {
         tracing::warn!(%peer, %fault, "a peer sent wrong data for a snapshot and is not asked again");
-        self.context.banned_peers.add(peer);
-        self.context
-            .network
-            .penalize(peer, p2p::Fault::WrongContent);
+        let peers = &self.services.peers;
+        peers.banned.add(peer);
+        peers.network.penalize(peer, p2p::Fault::WrongContent);
     }
 
     fn sync_progress(
@@ -289,7 +288,7 @@ impl<'a> SnapshotFetcher<'a> {
         let mut senders: Vec<PublicKey> = Vec::new();
         let mut position_of = |source| {
             let key = match source {
-                ChunkSource::Store => self.context.id.public_key,
+                ChunkSource::Store => self.services.id.public_key,
                 ChunkSource::Peer(peer) => Peer::public_key(&peer),
             };
             let known = senders.iter().position(|sender| *sender == key);
@@ -316,7 +315,7 @@ impl<'a> SnapshotFetcher<'a> {
 
     /// Reads a chunk of the target from the store.
     fn read(&self, chunk: &Part) -> StoredChunk {
-        let snapshots = self.context.snapshots;
+        let snapshots = &self.services.snapshots;
         let target = self.joiner.target();
         match target.map(|target| snapshots.load_chunk(target, chunk)) {
             Some(Ok(chunk)) => StoredChunk::Verified(chunk),
@@ -328,7 +327,7 @@ impl<'a> SnapshotFetcher<'a> {
     /// The target and its chunks stay for the next attempt.
     fn give_up(self, why: &SyncFailure) -> Result<(), NodeError> {
         tracing::warn!(%why, "cannot fetch a snapshot");
-        let diagnostics = self.context.diagnostics;
+        let diagnostics = &self.services.monitor.diagnostics;
         diagnostics.set_no_snapshot(Some(&why.to_string()));
         self.writer.finish()?;
         Ok(())

@@ -12,7 +12,7 @@ use std::sync::Arc;
 impl SnapshotFetcher<'_> {
     pub fn request_manifest(&self, peer: Peer, id: ManifestId) {
         let input_sender = self.input_sender.clone();
-        let network = self.context.network.clone();
+        let network = self.services.peers.network.clone();
         let wanted = ObjectId::Manifest(id);
         self.tokio.spawn(tasks::boxed(async move {
             let on_progress = |_| drop(input_sender.send(Input::Receiving { peer, wanted }));
@@ -33,7 +33,7 @@ impl SnapshotFetcher<'_> {
     /// Requests a chunk. The answer is verified on the thread pool, while the joiner continues.
     pub fn request_chunk(&self, peer: Peer, chunk: ChunkRequest) {
         let input_sender = self.input_sender.clone();
-        let network = self.context.network.clone();
+        let network = self.services.peers.network.clone();
         let id = chunk.id();
         let verifiers = Arc::clone(&self.verifiers);
         let wanted = ObjectId::Chunk(id);

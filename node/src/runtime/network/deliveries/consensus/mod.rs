@@ -10,8 +10,9 @@ use crate::{
         signer::{SignerError, signer},
     },
     runtime::{
-        monitoring::instruments::DropReason, network::gossip_context::GossipContext,
-        services::replica_handle::ReplicaRequest, threads::clock::now,
+        monitoring::instruments::DropReason,
+        services::{Services, replica_handle::ReplicaRequest},
+        threads::clock::now,
     },
 };
 use ledger::{
@@ -28,26 +29,26 @@ const BATCH_VOTES_MAX: usize = 256;
 
 /// Checks messages in the order of their arrival.
 pub(super) fn check(
-    context: &GossipContext<'_>,
+    services: &Services,
     checker: &mut MessageChecker,
     batch: impl Iterator<Item = Delivery>,
     on_heartbeat: impl Fn(Peer, &Heartbeat),
 ) {
     let messages: Vec<_> = batch
-        .filter_map(|delivery| decode(context, delivery, &on_heartbeat))
+        .filter_map(|delivery| decode(services, delivery, &on_heartbeat))
         .collect();
-    if let Some(state) = context.chain.newest_state() {
+    if let Some(state) = services.chain.newest_state() {
         let all = messages.iter().map(|(_, message)| message);
-        checker.verify_together(all, &ChainPosition::of(context, &state));
+        checker.verify_together(all, &ChainPosition::of(services, &state));
     }
     for (delivery, message) in messages {
-        pass_on(context, checker, delivery, message);
+        pass_on(services, checker, delivery, message);
     }
 }
 
 /// Also handles the packets that are no consensus messages.
 fn decode(
-    context: &GossipContext<'_>,
+    services: &Services,
     delivery: Delivery,
     on_heartbeat: impl Fn(Peer, &Heartbeat),
 ) -> Option<(Delivery, Message)> {
@@ -57,44 +58,45 @@ fn decode(
             if let Packet::Heartbeat(heartbeat) = &packet {
                 on_heartbeat(delivery.from, heartbeat);
             }
-            context.driver.step(NetworkInput::Packet {
-                from: context.network.key_of(delivery.from),
+            services.peers.driver.step(NetworkInput::Packet {
+                from: services.peers.network.key_of(delivery.from),
                 packet,
             });
         }
-        Err(_) => context.drop_delivery(&delivery, DropReason::Malformed),
+        Err(_) => services.drop_delivery(&delivery, DropReason::Malformed),
     }
     None
 }
 
 fn pass_on(
-    context: &GossipContext<'_>,
+    services: &Services,
     checker: &mut MessageChecker,
     delivery: Delivery,
     message: Message,
 ) {
-    let newest = context.chain.newest_state();
-    let Some(state) = newest.filter(|_| context.replica.is_running()) else {
-        return context.drop_delivery(&delivery, DropReason::NotReady);
+    let newest = services.chain.newest_state();
+    let Some(state) = newest.filter(|_| services.replica.is_running()) else {
+        return services.drop_delivery(&delivery, DropReason::NotReady);
     };
-    let from = context.network.key_of(delivery.from);
-    let timing = match checker.check(&message, from, &ChainPosition::of(context, &state)) {
+    let from = services.peers.network.key_of(delivery.from);
+    let timing = match checker.check(&message, from, &ChainPosition::of(services, &state)) {
         Ok(timing) => timing,
-        Err(reason) => return context.drop_delivery(&delivery, reason),
+        Err(reason) => return services.drop_delivery(&delivery, reason),
     };
     if timing != MessageTiming::FarAhead {
-        context.driver.step(NetworkInput::Packet {
+        services.peers.driver.step(NetworkInput::Packet {
             from,
             packet: Packet::Message(message.clone()),
         });
         if let Message::Vote(SignedVote { vote, .. }) = &message {
             let is_direct = from.address() == vote.validator;
-            context.absence.record_vote(vote, is_direct);
+            services.monitor.absence.record_vote(vote, is_direct);
         }
     }
     // A verdict wakes the network's thread. Here it is only credit, which a validator does not need.
     if state.next_validators().get(&from.address()).is_none() {
-        context
+        services
+            .peers
             .network
             .verdict(delivery.id, delivery.from, timing.verdict());
     }
@@ -103,8 +105,11 @@ fn pass_on(
         report_accepted: None,
         permit: delivery.permit,
     };
-    if !context.replica.send(request) {
-        context.instruments.count_dropped(DropReason::QueueFull);
+    if !services.replica.send(request) {
+        services
+            .monitor
+            .instruments
+            .count_dropped(DropReason::QueueFull);
     }
 }
 
@@ -137,10 +142,10 @@ struct ChainPosition<'a> {
 }
 
 impl<'a> ChainPosition<'a> {
-    fn of(context: &GossipContext<'_>, state: &'a State) -> Self {
+    fn of(services: &Services, state: &'a State) -> Self {
         Self {
             current_height: state.height().next(),
-            round: context.replica.round(),
+            round: services.replica.round(),
             sets: state.validators(),
             now: now(),
         }

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::replica::message::{CompactBlock, SignedProposal, SignedVote, VoteSet};
-use crate::runtime::network::gossip_context::verdict_of;
+use crate::runtime::network::verdicts::verdict_of;
 use ledger::{
     block::{Header, transaction_ids_hash},
     certificate::{BlockProposal, Certificate, SignedContent, Vote, VoteKind},
