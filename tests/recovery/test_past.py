@@ -1,6 +1,7 @@
 """The past survives every restore: in backups, and in the events of the command, API and clients."""
 
 import json
+import shutil
 import subprocess
 import warnings
 from urllib.request import Request
@@ -116,6 +117,25 @@ class Chains(Scene):
         self.assert_has(self.program(f"backup verify {place} --dir second"), blocks_from=1, complete=True)
         min((self.program.folder / place / "older").iterdir()).unlink()
         self.program(f"backup verify {place} --dir second", 4)
+
+    def test_a_backup_without_the_files_in_older_is_incomplete(self):
+        self.net.snapshot_from("b", self.first + 1)
+        place = self.back_up("b")
+        folder, verify = self.program.folder / place, f"backup verify {place} --dir b"
+        self.addCleanup(shutil.rmtree, folder)
+        (folder / "older/record").unlink()
+        self.assert_has(self.program(verify), blocks_from=1, complete=True)
+        shutil.rmtree(folder / "older")
+        for shown_by in ("the copy of the record", "the empty folder, as in a backup of 0.1.7"):
+            with self.subTest(shown_by):
+                self.assert_fails(verify, 4, "incomplete")
+                self.assert_fails(f"restore {place} --dry-run --require-complete", 4, "incomplete")
+                self.assert_has(self.program(f"{verify} --allow-incomplete"), complete=False)
+                self.assert_has(self.rehearse(f"{place} b --require-complete"), complete=True)
+            (folder / "older-record").unlink(missing_ok=True)
+            (folder / "older").mkdir(exist_ok=True)
+        self.back_up("b")
+        self.assert_has(self.program(verify), blocks_from=1, complete=True)
 
     def test_a_hole_is_incomplete_until_a_source_fills_it(self):
         self.assert_refuses_loss("restore early archive --dry-run --dir unused")

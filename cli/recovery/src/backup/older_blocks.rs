@@ -11,7 +11,7 @@ use crate::{
     layout::{
         gaps::BlockGap,
         objects::{BucketSnapshot, manifests},
-        segments::{self, BlockSegment, OlderRecord},
+        segments::{self, BlockSegment, OlderRecord, OlderRecordCopies},
     },
     place::BackupPlace,
     trust::{Trust, invalid_snapshot},
@@ -131,17 +131,16 @@ impl<'a> OlderBlocks<'a> {
         self.gaps = without(&within(&gaps, &kept), &stored);
         let mut lacking = without(&within(&[Height(1)..=start], &kept), &stored);
         lacking.extend_from_slice(&self.gaps);
-        // A damaged record is written anew.
-        let saved = OlderRecord::read(self.place)?;
-        let is_damaged = saved.is_err();
-        self.saved = saved.unwrap_or_default();
+        let saved = OlderRecordCopies::read(self.place)?;
+        let needs_repair = saved.damage.is_some() || saved.original != saved.copy;
+        self.saved = saved.into_record();
         self.record = OlderRecord {
             stored: merged(stored.into_iter().chain(self.saved.stored.clone())),
             wanted: within(&offered, &lacking),
             undone: merged(undone.into_iter().chain(self.saved.undone.clone())),
         };
         self.record.undone.truncate(RANGES_MAX);
-        if is_damaged {
+        if needs_repair {
             self.record.write(self.place)?;
         }
         self.plan_at = Instant::now() + PLAN_EVERY;

@@ -16,6 +16,8 @@ const BLOCKS: &str = "blocks";
 const START: &str = "start";
 const OLDER: &str = "older";
 const OLDER_RECORD: &str = "older/record";
+/// Outside the folder, so that it is not deleted together with the blocks that it lists.
+const OLDER_RECORD_COPY: &str = "older-record";
 /// A node's largest answer, after a small segment.
 const SEGMENT_BYTES_MAX: usize = 2 * ENCODED_BYTES_MAX;
 
@@ -52,22 +54,53 @@ pub struct OlderRecord {
 }
 
 impl OlderRecord {
-    /// The inner error is damage. A place without the record has an empty one.
-    pub fn read(place: &BackupPlace) -> Result<std::result::Result<Self, String>> {
-        let damaged = |why| format!("{OLDER_RECORD} in {} is damaged: {why}", place.name());
-        Ok(
-            match place.get_one(OLDER_RECORD.into(), ENCODED_BYTES_MAX)? {
-                Some(bytes) => frames::read(&mut &bytes[..]).map_err(damaged),
-                None => Ok(Self::default()),
-            },
-        )
-    }
-
     pub fn write(&self, place: &BackupPlace) -> Result {
         let mut bytes = Vec::new();
         frames::write(&mut bytes, self).map_err(|e| invalid_snapshot(OLDER_RECORD, &e))?;
-        place.put(vec![(OLDER_RECORD.into(), bytes)])
+        let names = [OLDER_RECORD, OLDER_RECORD_COPY];
+        place.put(names.map(|name| (name.into(), bytes.clone())).into())
     }
+}
+
+/// The intact ones of the two objects that contain a backup's [`OlderRecord`].
+#[derive(Debug)]
+pub struct OlderRecordCopies {
+    pub original: Option<OlderRecord>,
+    /// Releases up to 0.1.7 neither write nor update it.
+    pub copy: Option<OlderRecord>,
+    pub damage: Option<String>,
+}
+
+impl OlderRecordCopies {
+    pub fn read(place: &BackupPlace) -> Result<Self> {
+        let mut damage = None;
+        let mut read = |name: &str| -> Result<Option<OlderRecord>> {
+            let bytes = place.get_one(name.into(), ENCODED_BYTES_MAX)?;
+            match bytes.map(|bytes| frames::read(&mut &bytes[..])).transpose() {
+                Ok(record) => Ok(record),
+                Err(why) => {
+                    damage = Some(format!("{name} in {} is damaged: {why}", place.name()));
+                    Ok(None)
+                }
+            }
+        };
+        Ok(Self {
+            original: read(OLDER_RECORD)?,
+            copy: read(OLDER_RECORD_COPY)?,
+            damage,
+        })
+    }
+
+    /// The newest record. A backup that has never had older blocks has an empty one.
+    pub fn into_record(self) -> OlderRecord {
+        self.original.or(self.copy).unwrap_or_default()
+    }
+}
+
+/// Whether the folder `older/` exists. A backup creates it only to put a file there, and never
+/// deletes the record. A bucket has no folders.
+pub fn has_older_folder(place: &BackupPlace) -> bool {
+    matches!(place, BackupPlace::Folder(root) if root.join(OLDER).is_dir())
 }
 
 /// Records that all blocks after this height are stored from now on, so that their loss shows.

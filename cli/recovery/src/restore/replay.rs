@@ -293,6 +293,12 @@ impl BlockWalk<'_> {
             let hole = format!("the backup has not stored blocks {from} to {to} yet");
             completeness.holes.extend((from <= last).then_some(hole));
         }
+        for (from, to) in blocks.deleted_older().into_iter().map(|r| r.into_inner()) {
+            let hole = format!(
+                "the backup has lost the files in older/, and no source has blocks {from} to {to}"
+            );
+            completeness.holes.extend((from <= last).then_some(hole));
+        }
         let stored = blocks.last().max(self.sources.left_out.blocks.last());
         let replaced = last.next()..=stored.unwrap_or_default().max(self.sources.reached);
         let undone = merged(blocks.undone.iter().cloned().chain([replaced]));

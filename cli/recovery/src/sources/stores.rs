@@ -5,7 +5,7 @@ use crate::{
     fetch::blocks::{BlockSpool, check_alone},
     layout::{
         gaps::BlockGap,
-        segments::{self, BlockSegment, OlderRecord},
+        segments::{self, BlockSegment, OlderRecordCopies},
     },
     place::BackupPlace,
     trust::forked,
@@ -48,6 +48,8 @@ pub struct BlockStores {
     gaps: Vec<BlockGap>,
     /// The older blocks that backups were still to store.
     wanted: Heights,
+    /// The older blocks of backups that have lost `older/record`. They may be gone with it.
+    unrecorded: Heights,
     /// The heights that earlier restores have undone.
     pub undone: Heights,
 }
@@ -122,12 +124,22 @@ impl BlockStores {
 
     fn add_older(&mut self, place: &BackupPlace, oldest: Height) -> Result {
         // The record is read first, because a running backup writes it last.
-        let record = OlderRecord::read(place)?.unwrap_or_else(|why| {
-            self.faults.insert(place.name(), why);
-            OlderRecord::default()
-        });
+        let copies = OlderRecordCopies::read(place)?;
+        self.faults
+            .extend(copies.damage.clone().map(|why| (place.name(), why)));
+        let has_original = copies.original.is_some();
+        let is_missing_both = !has_original && copies.copy.is_none() && copies.damage.is_none();
+        let mut record = copies.into_record();
         let listed = segments::list_older(place)?;
         let kept = [segments::first_kept(place, oldest)?..=Height(u64::MAX)];
+        if !has_original {
+            let mut had = std::mem::take(&mut record.stored);
+            // Without the copy, only the emptied folder is left, and not where its blocks began.
+            if is_missing_both && listed.is_empty() && segments::has_older_folder(place) {
+                had = between(Some(Height(1)), segments::start(place)?);
+            }
+            self.unrecorded.extend(within(&had, &kept));
+        }
         self.wanted.extend(within(&record.wanted, &kept));
         self.undone.extend(record.undone);
         let names = listed
@@ -173,11 +185,17 @@ impl BlockStores {
         merged(without(&self.wanted, &self.heights()))
     }
 
+    /// The older blocks that a backup has lost together with their record, and that no source has.
+    pub fn deleted_older(&self) -> Heights {
+        merged(without(&self.unrecorded, &self.heights()))
+    }
+
     /// Adds the blocks that other sources have at these heights.
     pub(super) fn add_within(&mut self, other: Self, heights: &[RangeInclusive<Height>]) {
         self.validators.extend(other.validators);
         self.undone.extend(other.undone);
         self.wanted.extend(within(&other.wanted, heights));
+        self.unrecorded.extend(within(&other.unrecorded, heights));
         for mut store in other.stores {
             store.ranges = within(&store.ranges, heights);
             self.stores.push(store);
