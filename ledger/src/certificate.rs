@@ -171,6 +171,23 @@ impl Certificate {
         self.verify_new_for((height, block), chain, set, &|_, _, _| false)
     }
 
+    /// Checks which block the certificate names, and none of its signatures.
+    pub(crate) fn check_is_for(
+        &self,
+        height: Height,
+        block: BlockHash,
+    ) -> Result<(), CertificateError> {
+        if (self.height, self.block) == (height, block) {
+            return Ok(());
+        }
+        Err(CertificateError::OtherBlock {
+            found: self.block,
+            found_height: self.height,
+            expected: block,
+            height,
+        })
+    }
+
     /// Like [`Self::verify_for`], but does not verify again what the caller has verified.
     pub fn verify_new_for(
         &self,
@@ -179,15 +196,7 @@ impl Certificate {
         set: &ValidatorSet,
         is_verified: IsVerified<'_>,
     ) -> Result<(), CertificateError> {
-        if (self.height, self.block) != (height, block) {
-            let (found, found_height, expected) = (self.block, self.height, block);
-            return Err(CertificateError::OtherBlock {
-                found,
-                found_height,
-                expected,
-                height,
-            });
-        }
+        self.check_is_for(height, block)?;
         let signed = self.power_of_signers(chain, set, false, is_verified)?;
         if set.is_quorum(signed) {
             Ok(())

@@ -15,6 +15,8 @@ pub mod block;
 pub mod certificate;
 pub mod codec;
 pub mod currency;
+#[cfg(feature = "execute")]
+pub mod cursor;
 pub mod envelope;
 pub mod fees;
 pub mod genesis;

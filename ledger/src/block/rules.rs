@@ -1,7 +1,7 @@
 //! The rules for a header that need no execution.
 //!
-//! A replica that votes checks all of them at once ([`HeaderContext::check`]). An audit of a log may not know every validator set
-//! or the first parent, so it calls the parts that it can check.
+//! A replica that votes checks all of them at once ([`HeaderContext::check`]). `crate::cursor` checks
+//! blocks that are already certified, with the parts that it has the data for.
 //!
 //! Whether the time of a block is close to the real time is checked when voting, not here: validity never depends on a clock.
 
@@ -90,11 +90,8 @@ impl HeaderContext<'_> {
     ) -> Result<(), HeaderError> {
         header.check_alone(self.chain)?;
         header.check_after(self.parent)?;
-        let rules =
-            Rules::of(header.protocol_version).map_err(|error| HeaderError::Version(error.0))?;
-        let (found, genesis) = (header.time, self.genesis_time);
-        if rules.first_block_follows_genesis && self.parent.is_none() && found <= genesis {
-            return Err(HeaderError::BeforeGenesis { found, genesis });
+        if self.parent.is_none() {
+            header.check_after_genesis(self.genesis_time)?;
         }
         header.check_proposer(self.voters)?;
         header.check_parent_certificate(parent_certificate)?;
@@ -114,6 +111,11 @@ impl Header {
         if Rules::of(self.protocol_version).is_err() {
             return Err(HeaderError::Version(self.protocol_version));
         }
+        self.check_chain_and_time(chain)
+    }
+
+    /// The part of [`Self::check_alone`] that also applies to a protocol that this binary lacks.
+    pub(crate) fn check_chain_and_time(&self, chain: &ChainId) -> Result<(), HeaderError> {
         if self.chain != *chain {
             return Err(HeaderError::Chain(self.chain));
         }
@@ -125,11 +127,7 @@ impl Header {
 
     /// Checks that the header follows `parent`, which is `None` for the first block.
     pub fn check_after(&self, parent: Option<&Self>) -> Result<(), HeaderError> {
-        let before = parent.map_or(Height::GENESIS, |p| p.height);
-        let (found, expected) = (self.height, before.next());
-        if found != expected {
-            return Err(HeaderError::Height { found, expected });
-        }
+        self.check_height_after(parent.map_or(Height::GENESIS, |p| p.height))?;
         let (found, expected) = (self.parent, parent.map(Self::hash).unwrap_or_default());
         if found != expected {
             return Err(HeaderError::Parent { found, expected });
@@ -146,6 +144,23 @@ impl Header {
             }),
             _ => Ok(()),
         }
+    }
+
+    pub(crate) fn check_height_after(&self, before: Height) -> Result<(), HeaderError> {
+        let (found, expected) = (self.height, before.next());
+        if found != expected {
+            return Err(HeaderError::Height { found, expected });
+        }
+        Ok(())
+    }
+
+    /// Checks that the first block is later than the genesis, if its protocol has this rule.
+    pub(crate) fn check_after_genesis(&self, genesis: TimestampMs) -> Result<(), HeaderError> {
+        let (found, rules) = (self.time, Rules::of(self.protocol_version));
+        if found <= genesis && rules.is_ok_and(|rules| rules.first_block_follows_genesis) {
+            return Err(HeaderError::BeforeGenesis { found, genesis });
+        }
+        Ok(())
     }
 
     /// Checks that the proposer was the one whose turn it was.

@@ -13,6 +13,7 @@ mod access;
 mod arbitrary;
 mod changes;
 mod codec;
+mod cursor;
 mod deposits;
 mod forks;
 mod formats;

@@ -7,7 +7,7 @@
 
 use crate::{
     backup::block_follower::stored_header,
-    fetch::blocks::{check_alone, fetch_header_or_later, fetch_page, from_any_unless_pruned},
+    fetch::blocks::{fetch_header_or_later, fetch_page, from_any_unless_pruned},
     layout::{
         gaps::BlockGap,
         objects::{BucketSnapshot, manifests},
@@ -23,6 +23,7 @@ use ledger::{
     light::HeaderPath,
     units::Height,
 };
+use node_folder::past::check_alone;
 use std::time::{Duration, Instant};
 
 /// As many blocks as a node sends in one page.

@@ -7,13 +7,13 @@ use client::{
 use ledger::{
     block::{CommittedBlock, Header},
     codec,
+    cursor::Cursor,
     hash::{BlockHash, CertificateHash},
     light::LightBlock,
     store::frames,
     units::Height,
 };
 use node_folder::past::KnownValidators;
-pub use node_folder::past::check_alone;
 use serde::de::DeserializeOwned;
 use std::{
     collections::BTreeMap,
@@ -71,19 +71,19 @@ pub fn fetch_after(
         ErrorKind::NotVerified => Error::failed("bad_answer", error.message),
         _ => error,
     })?;
-    let mut parent = last;
+    let mut cursor = Cursor::after(last);
     for block in &blocks {
-        if !validators.contains_key(&parent.next_validators) {
-            let set = light_block(node, &parent.height.next().to_string())?.validators;
+        let height = cursor.height().next();
+        if cursor
+            .next_validators()
+            .is_some_and(|set| !validators.contains_key(&set))
+        {
+            let set = light_block(node, &height.to_string())?.validators;
             validators.insert(set.hash(), set);
         }
-        check_after(parent, block, validators).map_err(|why| {
-            invalid_snapshot(
-                &format!("block {} from {}", parent.height.next(), node.name()),
-                &why,
-            )
+        cursor.follow(block, validators).map_err(|why| {
+            invalid_snapshot(&format!("block {height} from {}", node.name()), &why)
         })?;
-        parent = &block.block.header;
     }
     Ok(blocks)
 }
@@ -91,23 +91,6 @@ pub fn fetch_after(
 /// Whether this is the first block of a restored chain. Nothing can have waited at its height.
 pub fn is_first_restored(header: &Header) -> bool {
     header.parent != BlockHash::default() && header.parent_certificate == CertificateHash::default()
-}
-
-/// Checks that a block is the certified child of `parent`, without executing it.
-pub fn check_after(
-    parent: &Header,
-    block: &CommittedBlock,
-    validators: &KnownValidators,
-) -> std::result::Result<(), String> {
-    let header = &block.block.header;
-    header
-        .check_alone(&parent.chain)
-        .and_then(|()| header.check_after(Some(parent)))
-        .map_err(|e| e.to_string())?;
-    if !validators.contains_key(&header.validators) {
-        return Err("its validators are missing".into());
-    }
-    check_alone(block, validators)
 }
 
 /// Blocks in a temporary file, because there may be more than memory holds.

@@ -1,13 +1,11 @@
 //! What an archive has besides its snapshot: the picture, the blocks that decided pictured
 //! transactions, and the pictured transactions that are in none of them.
 
-use crate::{
-    fetch::blocks::{BlockSpool, check_after},
-    trust::invalid_picture,
-};
+use crate::{fetch::blocks::BlockSpool, trust::invalid_picture};
 use client::{Error, Result};
 use ledger::{
-    block::{CommittedBlock, Header},
+    block::CommittedBlock,
+    cursor::Cursor,
     hash::{ChainId, TxId},
     light::{HeaderPath, PictureRecord, TrustedHeader, VerifiedPicture, verify_alone},
     transaction::{SignedTransaction, verify_batch},
@@ -96,7 +94,7 @@ impl Supplement {
         let mut reader = SectionReader {
             name,
             read: Self::new(name, manifest, headers, *record)?,
-            last: manifest.header().clone(),
+            cursor: Cursor::after(manifest.header()),
             sets: KnownValidators::new(),
             has_unused_set: false,
             waiting: BTreeSet::new(),
@@ -202,8 +200,8 @@ pub(super) fn check_headers(name: &str, headers: &HeaderPath) -> Result {
 struct SectionReader<'a> {
     name: &'a str,
     read: Supplement,
-    /// The last block, or the snapshot's.
-    last: Header,
+    /// After the last block, or the snapshot's.
+    cursor: Cursor,
     /// The sets that had a section.
     sets: KnownValidators,
     has_unused_set: bool,
@@ -242,7 +240,7 @@ impl SectionReader<'_> {
 
     fn add_validators(&mut self, set: ValidatorSet) -> Result {
         let hash = set.hash();
-        if hash != self.last.next_validators || self.sets.insert(hash, set).is_some() {
+        if Some(hash) != self.cursor.next_validators() || self.sets.insert(hash, set).is_some() {
             return Err(self.invalid(OUT_OF_ORDER));
         }
         self.has_unused_set = true;
@@ -250,20 +248,17 @@ impl SectionReader<'_> {
     }
 
     fn add_block(&mut self, committed: CommittedBlock) -> Result {
-        let what = format!("block {} in {}", self.last.height.next(), self.name);
+        let what = format!("block {} in {}", self.cursor.height().next(), self.name);
         let block = &committed.block;
-        check_after(&self.last, &committed, &self.sets).map_err(|e| invalid_picture(&what, &e))?;
-        // An archive that was exported from a node of release 0.1.1 is missing this certificate.
-        if let Some(certificate) = &block.parent_certificate {
-            let checked = block.header.check_parent_certificate(Some(certificate));
-            checked.map_err(|why| invalid_picture(&what, &why))?;
-        }
+        self.cursor
+            .follow(&committed, &self.sets)
+            .map_err(|why| invalid_picture(&what, &why))?;
         let mut ids = block.transactions.iter().map(SignedTransaction::id);
         if let Some(id) = ids.find(|id| self.waiting.contains(id)) {
             return Err(self.invalid(&format!("transaction {id} is there twice")));
         }
         self.read.blocks.push(&committed)?;
-        (self.last, self.has_unused_set) = (committed.block.header, false);
+        self.has_unused_set = false;
         self.read
             .add_pictured(committed.block.transactions)
             .map(drop)
@@ -274,7 +269,7 @@ impl SectionReader<'_> {
         if self.has_unused_set {
             return Err(self.invalid("it has a validator set that signed none of its blocks"));
         }
-        if let Some(last) = self.read.blocks.get(self.last.height)?
+        if let Some(last) = self.read.blocks.get(self.cursor.height())?
             && !self.decides(&last)
         {
             return Err(self.invalid("its last block decides no transaction of the picture"));

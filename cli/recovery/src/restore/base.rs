@@ -8,12 +8,13 @@ use crate::{
 use client::Result;
 use ledger::{
     block::{CommittedBlock, Header},
+    cursor::Cursor,
     genesis::Predecessor,
     hash::BlockHash,
     light::LightBlock,
     protocol::LEGACY,
     state::{
-        Execution, State,
+        State,
         legacy::{LegacyState, StoredGenesis},
     },
     units::{Height, TimestampMs},
@@ -32,6 +33,7 @@ pub struct ChainTip {
     pub state: ReplayState,
     pub last: Predecessor,
     pub time: TimestampMs,
+    cursor: Cursor,
 }
 
 impl ChainTip {
@@ -83,6 +85,7 @@ impl ChainTip {
             state,
             last: as_predecessor(header),
             time: header.time,
+            cursor: Cursor::after(header),
         })
     }
 
@@ -105,6 +108,7 @@ impl ChainTip {
             state,
             last,
             time: genesis.content.time,
+            cursor: Cursor::at_genesis(genesis.chain, genesis.content.time),
         })
     }
 
@@ -119,19 +123,14 @@ impl ChainTip {
         }
     }
 
-    /// Executes the next block. The caller has verified its certificate, if it names [`Self::voters`].
+    /// Executes the next block.
     pub fn apply(&mut self, committed: &mut CommittedBlock) -> Replayed<()> {
         let header = &committed.block.header;
-        if (header.chain, header.parent, header.validators)
-            != (self.last.chain_id, self.last.block, self.voters()?.hash())
-        {
-            return Err("it does not follow the block before it".into());
-        }
         match &mut self.state {
-            ReplayState::Legacy(state) => state.apply(committed)?,
+            ReplayState::Legacy(state) => self.cursor.replay_legacy(state, committed)?,
             ReplayState::Current(state) => {
                 let block = committed.block.clone().verify_transactions(&header.chain)?;
-                let executed = Execution::run(state, &block)?;
+                let executed = self.cursor.execute(state, &block, &committed.certificate)?;
                 // No hash covers the numbers beside the codes, and not every source has them.
                 committed.outcomes = executed.outcomes.iter().map(|(_, o)| *o).collect();
                 *state = executed.state;

@@ -2,7 +2,7 @@
 
 use crate::{
     error::not_found,
-    fetch::blocks::{BlockSpool, check_alone},
+    fetch::blocks::BlockSpool,
     layout::{
         gaps::BlockGap,
         segments::{self, BlockSegment, OlderRecordCopies},
@@ -20,7 +20,7 @@ use ledger::{
     store::LogRemains,
     units::Height,
 };
-use node_folder::past::{KnownValidators, Past};
+use node_folder::past::{KnownValidators, Past, check_alone};
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
 enum BlockStore {

@@ -21,13 +21,14 @@ use crate::{
 use client::{Error, ErrorKind, Result, WENT_BACK_CODE};
 use ledger::{
     block::{CommittedBlock, Header},
+    cursor::{Cursor, CursorError},
     genesis::Genesis,
     hash::BlockHash,
     heights::{Heights, without},
     light::LightBlock,
     meaning::Role,
     movement::BlockMovements,
-    protocol::Rules,
+    protocol::{Rules, UnsupportedProtocol},
     state::{ExecutedBlock, Execution, State, legacy::matches_header},
     units::{Height, TimestampMs},
 };
@@ -35,10 +36,13 @@ use std::ops::RangeInclusive;
 
 /// Refuses a block that this binary cannot execute, although it may be able to verify its header.
 pub fn check_protocol(header: &Header) -> Result {
-    Rules::of(header.protocol_version).map(drop).map_err(|why| {
-        let message = format!("block {} has {why}", header.height);
-        Error::new(ErrorKind::Refused, "unsupported_protocol", message)
-    })
+    let rules = Rules::of(header.protocol_version);
+    rules.map(drop).map_err(|why| unsupported(header, why))
+}
+
+fn unsupported(header: &Header, why: UnsupportedProtocol) -> Error {
+    let message = format!("block {} has {why}", header.height);
+    Error::new(ErrorKind::Refused, "unsupported_protocol", message)
 }
 
 /// A block and the state after it.
@@ -167,9 +171,11 @@ impl Walk {
         for (block, movements) in &blocks {
             on_block(block, Some(movements))?;
         }
-        Ok(tip
-            .map(|tip| self.tip = Some(tip))
-            .map(|()| Skipped::default()))
+        if tip.is_none() {
+            return Ok(None);
+        }
+        self.tip = tip;
+        Ok(Some(Skipped::default()))
     }
 
     /// `None` if the first block cannot be executed.
@@ -204,11 +210,11 @@ impl Walk {
         let invalid = |why: &dyn std::fmt::Display| {
             invalid_snapshot(&format!("block {}", header.height), why)
         };
-        let (state, chain) = match (tip, self.first_genesis()) {
-            (Some(tip), _) => (tip.state.clone(), tip.block.header.chain),
+        let (state, mut cursor) = match (tip, self.first_genesis()) {
+            (Some(tip), _) => (tip.state.clone(), Cursor::after(&tip.block.header)),
             (None, Some(genesis)) => (
                 State::genesis(genesis).map_err(|e| invalid(&e))?,
-                genesis.chain_id(),
+                Cursor::at_genesis(genesis.chain_id(), genesis.time),
             ),
             (None, None) => return Ok(None),
         };
@@ -220,19 +226,15 @@ impl Walk {
                 "the source has another block of that height",
             ));
         }
-        let executed = match is_first_restored(header) {
-            true => tip.and_then(|tip| self.restore(tip, committed)),
-            false => {
-                let voters = state.next_validators();
-                let certified =
-                    committed
-                        .certificate
-                        .verify_for(header.height, header.hash(), &chain, voters);
-                certified.map_err(|e| invalid(&e))?;
-                check_protocol(header)?;
-                // The validators have verified the signatures, and execution checks the ids.
-                let block = committed.block.clone().from_own_log();
-                Some(Execution::run(&state, &block).map_err(|e| invalid(&e))?)
+        let executed = if is_first_restored(header) {
+            tip.and_then(|tip| self.restore(tip, committed))
+        } else {
+            // The validators have verified the signatures, and execution checks the ids.
+            let block = committed.block.clone().from_own_log();
+            match cursor.execute(&state, &block, &committed.certificate) {
+                Ok(executed) => Some(executed),
+                Err(CursorError::Protocol(why)) => return Err(unsupported(header, why)),
+                Err(why) => return Err(invalid(&why)),
             }
         };
         Ok(executed.map(|executed| {

@@ -10,7 +10,7 @@
 //! - the recorded outcomes match the transactions root;
 //! - executing it yields the transactions root, both validator sets and the state root in its header.
 //!
-//! The rules are the replica's own ([`ledger::block::rules`], [`ledger::state::Execution`]).
+//! [`Cursor::audit`] checks them with the replica's own rules.
 //!
 //! If the log starts above height 1, execution starts from the kept snapshot before the first block. If there is none, it starts from the
 //! first kept snapshot inside the log. The blocks before that have no state to check against, and their validators are known only if the
@@ -39,6 +39,7 @@ use crate::{
     versions,
 };
 use ledger::{
+    cursor::{Cursor, PreparedBlock},
     genesis::Genesis,
     hash::ChainId,
     state::State,
@@ -49,7 +50,7 @@ use rayon::iter::{IntoParallelIterator, ParallelIterator};
 use serde::Serialize;
 use snapshots::VerifiedSnapshots;
 use std::{fmt, io::ErrorKind, path::PathBuf};
-use verifier::{ChainVerifier, PreparedBlock};
+use verifier::{ChainVerifier, prepare_record};
 
 /// Bytes of blocks that are decoded at once: about 20,000 small transactions, enough to keep all cores busy.
 const WINDOW_BYTES: usize = 4 << 20;
@@ -178,9 +179,10 @@ fn verify_once(
         }
         other => other?,
     };
+    let start = Cursor::at_genesis(genesis.chain_id(), genesis.time);
     let mut audit = Audit {
         chain: genesis.chain_id(),
-        verifier: ChainVerifier::from_genesis(genesis.chain_id(), genesis.time, state),
+        verifier: ChainVerifier::new(start, Some(state), Vec::new()),
         report: AuditReport::default(),
         log,
         snapshots,
@@ -289,10 +291,10 @@ impl Audit {
         let Some(before) = first.previous().filter(|before| *before > Height::GENESIS) else {
             return;
         };
-        self.verifier =
-            ChainVerifier::without_state(self.chain, first, self.snapshots.known_sets());
+        let start = Cursor::after_unknown(self.chain, before);
+        self.verifier = ChainVerifier::new(start, None, self.snapshots.known_sets());
         if let Some((header, state)) = self.snapshots.load(before) {
-            self.verifier.set_state(header, state);
+            self.verifier.set_state(&header, state);
         }
     }
 
@@ -328,7 +330,7 @@ impl Audit {
     fn verify(&mut self, window: Vec<ReadBlock>) -> Result<Option<Fault>, AuditError> {
         for read in window {
             let (height, prepared) = match read {
-                ReadBlock::Prepared(prepared) => (prepared.height, prepared),
+                ReadBlock::Prepared(height, prepared) => (height, *prepared),
                 ReadBlock::Failed(height, error) if error.is_damage() => {
                     return Ok(Some(self.fault(Some(height), error.to_string(), false)));
                 }
@@ -341,7 +343,7 @@ impl Audit {
                     )));
                 }
             };
-            let hash = match self.verifier.verify_next(*prepared) {
+            let hash = match prepared.and_then(|block| self.verifier.verify_next(block)) {
                 Ok(hash) => hash,
                 Err(reason) => return Ok(Some(self.fault(Some(height), reason, true))),
             };
@@ -356,7 +358,7 @@ impl Audit {
             if !self.verifier.has_state()
                 && let Some((header, state)) = self.snapshots.load(height)
             {
-                self.verifier.set_state(header, state);
+                self.verifier.set_state(&header, state);
             }
             self.report.blocks += 1;
         }
@@ -402,7 +404,8 @@ impl Audit {
 
 /// The result of reading one height of the log.
 enum ReadBlock {
-    Prepared(Box<PreparedBlock>),
+    /// The block, or why the record does not contain it.
+    Prepared(Height, Box<Result<PreparedBlock, String>>),
     Failed(Height, StoreError),
     Missing(Height),
 }
@@ -433,7 +436,9 @@ fn prepare(records: Vec<Result<BlockRecord, ReadBlock>>, chain: &ChainId) -> Vec
     records
         .into_par_iter()
         .map(|record| match record {
-            Ok(record) => ReadBlock::Prepared(Box::new(PreparedBlock::new(&record, chain))),
+            Ok(record) => {
+                ReadBlock::Prepared(record.height, Box::new(prepare_record(&record, chain)))
+            }
             Err(failed) => failed,
         })
         .collect()
