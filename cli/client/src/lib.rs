@@ -30,6 +30,8 @@ mod proof_checker;
 mod records;
 mod references;
 mod resolver;
+#[doc(hidden)]
+pub mod saved_proof;
 mod sender;
 mod statement;
 mod transaction;
@@ -69,6 +71,8 @@ pub use programs::{
 pub use proof_checker::{ProofChecker, light_block, light_block_or_later};
 pub use records::{SpaceRecords, get_first_records, get_records};
 pub use references::{get_reference, get_unit};
+#[doc(inline)]
+pub use saved_proof::{AnswerTrust, VerifiedAnswer, verify_answer};
 pub use sender::{NEW_ADDRESS_CODE, Options, SendProgress, Sender, forget_note};
 pub use statement::{ProvenParts, STATEMENT_LINES_MAX, Statement, StatementLine, get_statement};
 pub use transaction::{FoundTransaction, get_transaction};

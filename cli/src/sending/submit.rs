@@ -22,15 +22,14 @@ use crate::{
     output::table::{fields, table},
     text::{
         differences::summary,
-        transaction::{
-            movement_pairs, pairs, receipt_pairs, with_failed_facts, with_receipt_fields,
-        },
+        transaction::{movement_pairs, pairs, receipt_pairs, with_failed_facts},
     },
 };
 use client::{
     Client, NodePool, PROGRAM_FAILED_CODE,
     api::{DryRun, EntryChange, Movement, TransactionAnswer, TransactionFacts},
     first_valid_answer, get_receipt, paths,
+    saved_proof::with_receipt_fields,
 };
 use ledger::{keys::SecretKey, meaning::use_programs, transaction::Operation};
 use node::config::keys_in;

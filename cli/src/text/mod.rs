@@ -3,5 +3,4 @@
 pub mod differences;
 pub(crate) mod history;
 pub mod operation;
-pub(crate) mod proven;
 pub mod transaction;

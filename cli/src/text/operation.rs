@@ -6,14 +6,6 @@ use ledger::{meaning::FieldValue, transaction::Operation};
 /// The longest value that is shown in full, in characters.
 const VALUE_CHARACTERS_MAX: usize = 60;
 
-/// A record's key as text, or in hex if it is no text. `text` has replacement characters then.
-pub fn key_text(text: &str, hex: &str) -> String {
-    match text.contains(char::REPLACEMENT_CHARACTER) {
-        true => format!("0x{hex}"),
-        false => text.to_owned(),
-    }
-}
-
 fn bytes_text(bytes: &[u8]) -> String {
     std::str::from_utf8(bytes).map_or_else(|_| format!("0x{}", hex::encode(bytes)), str::to_owned)
 }

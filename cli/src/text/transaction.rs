@@ -81,21 +81,6 @@ pub fn event_pairs(
     })
 }
 
-/// The JSON document of a transaction, with the fields of its receipt also at the top.
-pub fn with_receipt_fields(mut document: Value) -> Value {
-    if let Some(receipt) = document.get("receipt").cloned() {
-        for name in ["result", "fuel", "fee", "events", "calls"] {
-            document[name] = receipt[name].clone();
-        }
-        if let Some(exact) = receipt.get("exact") {
-            document["exact"] = exact.clone();
-        }
-        // Only the document of a failed command has a field `error`.
-        document["program_error"] = receipt["error"].clone();
-    }
-    document
-}
-
 /// Gives a transaction that has failed the typed fields of one that is applied.
 pub fn with_failed_facts(mut failure: Failure, operations: &[Operation]) -> Failure {
     if failure

@@ -2,6 +2,14 @@
 
 use std::borrow::Cow;
 
+/// A record's key as text, or in hex if it is no text. `text` has replacement characters then.
+pub fn key_text(text: &str, hex: &str) -> String {
+    match text.contains(char::REPLACEMENT_CHARACTER) {
+        true => format!("0x{hex}"),
+        false => text.to_owned(),
+    }
+}
+
 /// Escapes every character that would move the cursor, end the line, or change the direction of text. So a record's value cannot imitate
 /// the output of this program.
 pub fn visible(text: &str) -> Cow<'_, str> {

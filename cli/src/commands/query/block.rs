@@ -5,11 +5,12 @@ use crate::{
     failure::{Failure, Result},
     nodes::proofs::verification_text,
     output::table::{fields, grouped, table},
-    text::{history::summary, proven::BlockContent},
+    text::history::summary,
 };
 use client::{
     api::{self, TransactionDetail},
     paths,
+    saved_proof::BlockContent,
 };
 use ledger::meaning::Role;
 use serde_json::{Value, json};

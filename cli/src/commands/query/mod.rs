@@ -22,14 +22,18 @@ use crate::{
         context::Context,
         proofs::verification_text,
         reading::{ReadArgs, Reading},
-        saved_proof::{AbsentEntry, absence_failure, add_trust_path, remove_unproven},
+        saved_proof::add_trust_path,
     },
     output::table::{fields, grouped, or_dash, table},
-    text::operation::key_text,
 };
 use clap::{Args, Subcommand};
-use client::{Answer, Client, ProofChecker, api, paths};
-use ledger::{hash::Address, light::Checkpoint, state::entries::Entry, units::Height};
+use client::{
+    Answer, Client, ProofChecker, api, paths,
+    saved_proof::{AbsentEntry, absence_error, remove_unproven},
+};
+use ledger::{
+    hash::Address, light::Checkpoint, state::entries::Entry, text::shown::key_text, units::Height,
+};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
@@ -164,7 +168,7 @@ impl Query<'_> {
                 let mut document = self.with_trust_path(json!(failure.details))?;
                 document["absent"] = json!(entry);
                 if document["verified"] == true {
-                    return Err(absence_failure().with_details(&document));
+                    return Err(absence_error().with_details(&document).into());
                 }
                 Err(failure.with_details(&document))
             }

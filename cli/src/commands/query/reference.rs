@@ -4,13 +4,13 @@ use super::QueryArgs;
 use crate::{
     failure::{Failure, Result},
     names::Names,
-    nodes::{
-        context::Context,
-        saved_proof::{AbsentEntry, SavedHeader},
-    },
+    nodes::context::Context,
     output::table::{fields, grouped},
 };
-use client::get_reference;
+use client::{
+    get_reference,
+    saved_proof::{AbsentEntry, SavedHeader},
+};
 use ledger::{reference, units::Height};
 use serde_json::json;
 

@@ -3,13 +3,12 @@
 use super::{Query, QueryArgs, typed::key_bytes};
 use crate::{
     failure::{Failure, Result},
-    nodes::{context::Context, saved_proof::AbsentEntry},
+    nodes::context::Context,
     output::table::{fields, grouped, table},
-    text::operation::key_text,
 };
 use clap::Args;
-use client::{SpaceRecords, api, get_first_records, get_range, paths};
-use ledger::{state::key_order::KeyRange, units::Height};
+use client::{SpaceRecords, api, get_first_records, get_range, paths, saved_proof::AbsentEntry};
+use ledger::{state::key_order::KeyRange, text::shown::key_text, units::Height};
 use serde_json::json;
 
 /// The records in a list without --limit, --all and --csv.

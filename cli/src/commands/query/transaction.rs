@@ -7,14 +7,14 @@ use crate::{
     output::table::fields,
     text::{
         operation::describe,
-        proven::{ProvenTransaction, merged},
-        transaction::{movement_pairs, pairs, receipt_pairs, with_receipt_fields},
+        transaction::{movement_pairs, pairs, receipt_pairs},
     },
 };
 use client::{
     FoundTransaction, PROGRAM_FAILED_CODE, ProofChecker,
     api::{TransactionAnswer, TransactionStatusKind},
     get_transaction, message_for, pictures_with,
+    saved_proof::{ProvenTransaction, merged, with_receipt_fields},
 };
 use ledger::transaction::SignedTransaction;
 use serde_json::{Value, json};

@@ -1,8 +1,7 @@
-//! What a saved proof says about transactions. `query` writes these fields, and `verify answer`
+//! What a saved proof says about transactions. `query` writes these fields, and a verifier
 //! derives them again from the proof in the file.
 
-use super::transaction::with_receipt_fields;
-use client::api::{Block, Receipt, TransactionContent, TransactionFacts, TransactionStatusKind};
+use crate::api::{Block, Receipt, TransactionContent, TransactionFacts, TransactionStatusKind};
 use ledger::{
     block::Header, hash::TxId, meaning::has_unrecognized, state::Code,
     transaction::SignedTransaction,
@@ -59,6 +58,21 @@ impl ProvenTransaction<'_> {
         let (transaction, receipt) = (&self.signed.transaction, self.receipt.cloned());
         TransactionFacts::of(transaction, Some(self.outcome), receipt)
     }
+}
+
+/// The JSON document of a transaction, with the fields of its receipt also at the top.
+pub fn with_receipt_fields(mut document: Value) -> Value {
+    if let Some(receipt) = document.get("receipt").cloned() {
+        for name in ["result", "fuel", "fee", "events", "calls"] {
+            document[name] = receipt[name].clone();
+        }
+        if let Some(exact) = receipt.get("exact") {
+            document["exact"] = exact.clone();
+        }
+        // Only the document of a failed command has a field `error`.
+        document["program_error"] = receipt["error"].clone();
+    }
+    document
 }
 
 /// One JSON object with the fields of both.

@@ -3,17 +3,14 @@
 use super::{
     CheckedAnswer, SavedAnswer,
     document::{read, unreadable},
+    parts::{AbsentEntry, SavedHeader, absence_error},
 };
-use crate::{
-    failure::Result,
-    nodes::saved_proof::{AbsentEntry, SavedHeader, absence_failure},
-    text::operation::key_text,
-};
-use client::{Answer, ProofChecker, WaitingProof, api};
+use crate::{Answer, ProofChecker, Result, WaitingProof, api};
 use ledger::{
     hash::Address,
     reference,
     state::entries::{self, Entry},
+    text::shown::key_text,
     units::Height,
 };
 use serde::de::DeserializeOwned;
@@ -193,14 +190,16 @@ impl SavedAnswer<'_> {
             }
         };
         let mut checked = self.in_state(&state, about, json!({"absent": entry}));
-        checked.evidence["error"] = absence_failure().document()["error"].take();
+        let error = absence_error();
+        checked.evidence["error"] =
+            json!({"code": error.code, "message": error.message, "help": error.help});
         Ok(checked)
     }
 
     pub(super) fn waiting(&self) -> Result<CheckedAnswer> {
         let proof: WaitingProof = read(self.document)?;
         proof.verify(self.checker)?;
-        let nodes = Vec::from_iter(proof.waited_with.iter().map(|node| self.names.show(node)));
+        let nodes = Vec::from_iter(proof.waited_with.iter().map(Address::to_bech32));
         let about = format!(
             "transaction {}, which was pending at {} at height {}",
             proof.transaction,

@@ -4,12 +4,12 @@ use super::{
     CheckedAnswer, SavedAnswer,
     document::{as_parsed, read},
     node_words::{PROTOCOL_OF_FIRST_PROOFS, contradiction, knows_all_operations},
+    proven::{BlockContent, ProvenTransaction},
 };
 use crate::{
-    failure::Result,
-    text::proven::{BlockContent, ProvenTransaction},
+    Result,
+    api::{Block, TransactionContent},
 };
-use client::api::{Block, TransactionContent};
 use serde_json::{Value, json};
 
 /// What a block with details contains besides the signed transactions and their outcomes.
@@ -35,7 +35,7 @@ impl SavedAnswer<'_> {
             if error.code == "verification_failed" {
                 self.require(&implied_fields(&block))?;
             }
-            return Err(error.into());
+            return Err(error);
         }
         let has_details = block.transactions_detail.is_some();
         let mut evidence = json!(block);

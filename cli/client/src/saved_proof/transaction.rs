@@ -6,9 +6,10 @@ use super::{
     block::signed_fields,
     document::{as_parsed, read, unreadable},
     node_words::{contradiction, knows_all_operations},
+    proven::ProvenTransaction,
 };
-use crate::{failure::Result, text::proven::ProvenTransaction};
-use client::{
+use crate::{
+    Result,
     api::{Block, InclusionProof, Receipt, TransactionContent},
     code_text, proven_receipt,
 };

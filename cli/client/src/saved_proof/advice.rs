@@ -1,37 +1,34 @@
 //! Tells a false answer from an incomplete one, a rewritten one, and one that needs another genesis.
 
-use super::document::quoted_fields;
-use crate::{
-    failure::{Exit, Failure},
-    nodes::saved_proof::header_in,
-};
+use super::{document::quoted_fields, parts::header_in};
+use crate::{Error, ErrorKind};
 use ledger::{block::Header, genesis::Genesis, hash::ChainId};
 use serde_json::{Value, json};
 
 pub const ROUNDED_HELP: &str = "tools such as jq and JavaScript change large numbers when they save \
     JSON. Verify the file as tintype wrote it, or save the proof again without such a tool";
 
-fn unverified(why: &str) -> Failure {
+fn unverified(why: &str) -> Error {
     let message = format!("cannot verify the answer in the file: {why}");
-    Failure::new(Exit::Disagreement, "unverified", message)
+    Error::new(ErrorKind::NotVerified, "unverified", message)
 }
 
-pub fn incomplete(field: &str) -> Failure {
+pub fn incomplete(field: &str) -> Error {
     unverified(&format!("its field `{field}` is missing"))
 }
 
-/// `genesis` is `None` with `--trust`. `path_chain` is the chain at which the file's trust path starts.
+/// `genesis` is `None` with a trusted block. `path_chain` is the chain at which the file's trust path starts.
 pub fn with_advice(
-    failure: Failure,
+    error: Error,
     document: &Value,
     genesis: Option<&Genesis>,
     path_chain: Option<ChainId>,
-) -> Failure {
-    if failure.code == "bad_answer" {
-        return with_field(failure, document);
+) -> Error {
+    if error.code == "bad_answer" {
+        return with_field(error, document);
     }
-    if failure.exit != Exit::Disagreement {
-        return failure;
+    if error.kind != ErrorKind::NotVerified {
+        return error;
     }
     let header = header_in(document).map(|certified| certified.header);
     if let (Some(genesis), Some(header)) = (genesis, &header) {
@@ -40,37 +37,37 @@ pub fn with_advice(
             return other_genesis(genesis, needed, header);
         }
     }
-    if failure.help == ROUNDED_HELP {
-        return failure;
+    if error.help == ROUNDED_HELP {
+        return error;
     }
-    if failure.code != "unverified" {
-        return failure.help("do not rely on this file");
+    if error.code != "unverified" {
+        return error.help("do not rely on this file");
     }
     let mut advice = "save the answer again with `tintype query ... --json --proof`".to_owned();
     advice.extend(header.map(|header| format!(
         ". If only headers or validators are missing, --trust {}:HASH also works, with the hash of that block from a source that you trust",
         header.height
     )));
-    failure.help(format!(
+    error.help(format!(
         "the proof is incomplete, so the answer may be true or false; {advice}"
     ))
 }
 
 /// Names the field that cannot be read, or all that have its value.
-fn with_field(mut failure: Failure, document: &Value) -> Failure {
-    let fields = quoted_fields(document, &failure.message);
+fn with_field(mut error: Error, document: &Value) -> Error {
+    let fields = quoted_fields(document, &error.message);
     if !fields.is_empty() {
         let names = Vec::from_iter(fields.keys().map(|name| format!("`{name:.128}`")));
-        failure.message = format!("{}, in the field {}", failure.message, names.join(" or "));
+        error.message = format!("{}, in the field {}", error.message, names.join(" or "));
     }
     let mut numbers = fields.values().filter(|value| value.is_f64());
     match numbers.any(|value| value.as_f64().is_some_and(|number| number.fract() == 0.0)) {
-        true => failure.help(ROUNDED_HELP),
-        false => failure,
+        true => error.help(ROUNDED_HELP),
+        false => error,
     }
 }
 
-fn other_genesis(genesis: &Genesis, needed: ChainId, header: &Header) -> Failure {
+fn other_genesis(genesis: &Genesis, needed: ChainId, header: &Header) -> Error {
     let help = match genesis.continues.filter(|last| last.chain_id == needed) {
         Some(last) if header.height > last.height => format!(
             "the restore has undone the answer's block {}, because it continued from block {}. To check what the old chain said, set --genesis to the genesis.json from before the restore",

@@ -4,8 +4,8 @@
 //! `movements`. They are never reported as proven, but a file must not pass if they contradict what
 //! is proven. docs/internals/formats.md lists the rules.
 
-use crate::text::proven::ProvenTransaction;
-use client::api::Movement;
+use super::proven::ProvenTransaction;
+use crate::api::Movement;
 use ledger::{
     movement::{MovementKind, transfers},
     program::address_of,

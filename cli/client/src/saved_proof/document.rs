@@ -1,6 +1,6 @@
 //! Reads a saved answer as JSON, and compares its fields with those that were verified.
 
-use crate::failure::{Failure, Result};
+use crate::{Error, Result};
 use serde::{
     Deserialize, Deserializer,
     de::{self, DeserializeOwned, MapAccess, SeqAccess, Unexpected, Visitor},
@@ -30,8 +30,8 @@ pub fn read<T: DeserializeOwned>(document: &Value) -> Result<T> {
     T::deserialize(document).map_err(unreadable)
 }
 
-pub fn unreadable(why: impl fmt::Display) -> Failure {
-    Failure::failed("bad_answer", format!("cannot read the answer: {why}")).help(
+pub fn unreadable(why: impl fmt::Display) -> Error {
+    Error::failed("bad_answer", format!("cannot read the answer: {why}")).help(
         "save the output of `tintype query ... --json --proof`, or of `tintype picture prove ... --json`, and do not change it",
     )
 }
