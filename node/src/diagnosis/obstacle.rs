@@ -29,6 +29,8 @@ pub struct Observations {
     pub was_validator_key: bool,
     /// Why this host cannot dial any of the node's peers.
     pub undialable: Option<String>,
+    /// Says which peer this node has recently refused because its release is too old.
+    pub outdated_peer: Option<String>,
     /// Whether this node belongs to a testnet that the user has partitioned.
     pub is_partitioned: bool,
     pub is_sole_validator: bool,
@@ -107,6 +109,8 @@ pub fn obstacle(observed: &Observations) -> Option<String> {
         why
     } else if observed.is_partitioned {
         "it has no peer on its side of the testnet's partition"
+    } else if let Some(why) = &observed.outdated_peer {
+        why
     } else if observed.had_peer {
         "it has lost all its peers: check its network, and that no other machine uses the same key"
     } else if observed.had_connection {
@@ -174,6 +178,8 @@ mod tests {
         assert_mentions(&observed, "no room");
         observed.had_peer = true;
         assert_mentions(&observed, "lost all its peers");
+        observed.outdated_peer = Some("it refuses an old peer".into());
+        assert_mentions(&observed, "an old peer");
         observed.waited = Duration::ZERO;
         assert_eq!(obstacle(&observed), None);
     }

@@ -128,6 +128,7 @@ impl Health<'_> {
             } else {
                 self.peers.directory.why_no_peer()
             },
+            outdated_peer: self.outdated_peer(),
             is_partitioned: self.is_partitioned(),
             is_sole_validator: self.tip.next_validators.iter().all(is_own),
             is_stalled: waits_for_blocks,

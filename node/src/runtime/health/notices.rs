@@ -22,7 +22,7 @@ impl Health<'_> {
         notices
     }
 
-    fn outdated_peer(&self) -> Option<String> {
+    pub(super) fn outdated_peer(&self) -> Option<String> {
         let (peer, software) = self.peers.network.outdated_peer()?;
         let address = self.peers.network.key_of(peer).address();
         Some(format!(
