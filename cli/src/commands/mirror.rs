@@ -4,7 +4,7 @@ use crate::{
     archives::trust::TrustArgs,
     failure::{Exit, Failure, Result},
     nodes::{
-        KnownNode, REMOTE_TIMEOUT, ask_all,
+        KnownNode, REMOTE_TIMEOUT,
         context::Context,
         pinning::pinned_genesis,
         strictness::{StrictArgs, unchecked},
@@ -14,7 +14,7 @@ use crate::{
 };
 use books::mirror::{HistoryGap, Mirror, MirrorProgress, UnlinkedRows, Verdict, verify};
 use clap::{Args, Subcommand};
-use client::{Client, paths};
+use client::{Client, paths, probe_all};
 use ledger::{
     block::Header,
     genesis::{Genesis, Predecessor},
@@ -150,13 +150,10 @@ fn clients(context: &Context, trust: &Trust) -> Result<Vec<Client>> {
         if !matches!(trust, Trust::Genesis(_)) {
             return Err(failure);
         }
-        let ask = |node: &KnownNode| {
-            node.client()
-                .ok()
-                .filter(|client| client.status(REMOTE_TIMEOUT).is_ok())
-        };
-        let answers = ask_all(&selection.without_found().nodes, ask);
-        let answering = Vec::from_iter(answers.into_iter().flatten());
+        let named = selection.without_found().nodes;
+        let named = Vec::from_iter(named.iter().flat_map(KnownNode::client));
+        let answers = probe_all(&named, REMOTE_TIMEOUT).into_iter().flatten();
+        let answering = Vec::from_iter(answers.map(|one| one.client));
         (!answering.is_empty()).then_some(answering).ok_or(failure)
     })
 }

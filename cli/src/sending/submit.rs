@@ -195,6 +195,8 @@ impl<'a> Submission<'a> {
         operations: &[Operation],
         findings: &Findings,
     ) -> Result {
+        let node = nodes.node().clone().with_deadline(None);
+        let names = self.typed.names.clone().asking(&node);
         let mut answer = sent.map_err(|error| with_failed_facts(error.into(), operations))?;
         let mut lines = pairs(&answer);
         // A receipt is shown only after the check below.
@@ -213,7 +215,7 @@ impl<'a> Submission<'a> {
             )
         }));
         facts.set_movements(movements(nodes, &answer));
-        lines.extend(movement_pairs(facts.movements.as_deref(), self.typed.names));
+        lines.extend(movement_pairs(facts.movements.as_deref(), &names));
         let receipt = (use_programs(operations) && answer.height.is_some())
             .then(|| self.receipt(nodes, &answer));
         if is_repeat
@@ -235,7 +237,7 @@ impl<'a> Submission<'a> {
                     .with_details(&answer)
             })?;
             answer.verified = Some(verified);
-            lines.extend(receipt_pairs(&receipt, self.typed.names));
+            lines.extend(receipt_pairs(&receipt, &names));
             lines.push(("verified", verdict));
             facts.receipt = Some(receipt);
         }
