@@ -3,16 +3,16 @@
 use crate::{
     failure::{Exit, Failure, Result},
     files::with_rollback,
+    home::Home,
     names::token_file::read_token,
     nodes::{
-        KnownNode, REMOTE_TIMEOUT, chain_of,
+        KnownNode, REMOTE_TIMEOUT,
         context::Context,
         credentials,
         found::FoundNodes,
         local_nodes,
         own_url::with_folder_token,
         pinning::{fetch_genesis, may_pin},
-        remotes,
         token_advice::{allow_http_option, with_token_help},
     },
     output::table::{or_dash, short, table},
@@ -104,8 +104,9 @@ fn client_of(
 }
 
 /// The remote's `http://` URL, if `new` only turns it into `https://`. Its secrets then move along.
-fn plain_predecessor(dir: &Path, new: &Client) -> Result<Option<String>> {
-    let old = remotes(dir)?.into_iter().find(|old| old.name == new.name());
+fn plain_predecessor(dir: &Home, new: &Client) -> Result<Option<String>> {
+    let mut remotes = dir.remotes()?.into_iter();
+    let old = remotes.find(|old| old.name == new.name());
     Ok(old
         .map(|old| old.url)
         .filter(|old| adds_tls(old, new.url())))
@@ -187,18 +188,17 @@ fn add(context: &Context, client: &Client, chain_id: Option<ChainId>) -> Result 
 
 /// Whether `--chain-id` moves a folder without nodes to another chain. A new name beside the old
 /// chain's remotes is more likely the wrong folder.
-fn replaces_chain(dir: &Path, new: &Remote) -> Result<bool> {
-    let folder = Testnet::at(dir);
-    if new.chain_id.is_none() || !may_pin(dir) || !folder.members()?.is_empty() {
+fn replaces_chain(dir: &Home, new: &Remote) -> Result<bool> {
+    if new.chain_id.is_none() || !may_pin(dir) || !dir.files().members()?.is_empty() {
         return Ok(false);
     }
     let is_same = |old: &Remote| old.name == new.name && old.url == new.url;
-    Ok(remotes(dir)?.iter().any(is_same)
-        && chain_of(dir)?.is_some_and(|old| Some(old) != new.chain_id))
+    Ok(dir.remotes()?.iter().any(is_same)
+        && dir.chain_id()?.is_some_and(|old| Some(old) != new.chain_id))
 }
 
 /// Asks with the token, or else as the folder's node.
-fn ask(dir: &Path, client: &Client) -> Result<Status> {
+fn ask(dir: &Home, client: &Client) -> Result<Status> {
     let begun = Instant::now();
     loop {
         let found = FoundNodes::read(dir);
@@ -233,12 +233,12 @@ fn ask(dir: &Path, client: &Client) -> Result<Status> {
 
 /// The remotes of `dir` with this one. The same name and URL again only renew chain and key.
 fn with_remote(
-    dir: &Path,
+    dir: &Home,
     own_chain: Option<ChainId>,
     new: &Remote,
     node_key: Option<PublicKey>,
 ) -> Result<Vec<Remote>> {
-    let (mut all, name) = (remotes(dir)?, &new.name);
+    let (mut all, name) = (dir.remotes()?, &new.name);
     let others = || all.iter().filter(|other| other.name != *name);
     if let Some(found) = new.chain_id {
         let expected = own_chain.or_else(|| others().find_map(|other| other.chain_id));
@@ -284,8 +284,8 @@ fn with_remote(
 
 /// A node's folder may list the node itself, under its own name, so that all hosts can run the
 /// same commands. Otherwise a name means one node, and a node has one name.
-fn refuse_local_name(dir: &Path, name: &str, key: Option<PublicKey>) -> Result {
-    if !NodeDir::new(dir).config_file().exists() && !Testnet::at(dir).genesis_file().exists() {
+fn refuse_local_name(dir: &Home, name: &str, key: Option<PublicKey>) -> Result {
+    if !NodeDir::new(dir).config_file().exists() && !dir.has_genesis() {
         return Ok(());
     }
     for node in local_nodes(dir)? {
@@ -331,7 +331,7 @@ fn check_chain(name: &str, found: ChainId, expected: Option<ChainId>, whose: &st
 }
 
 fn list(context: &Context) -> Result {
-    let all = remotes(&context.dir)?;
+    let all = context.dir.remotes()?;
     let documents: Vec<Value> = all.iter().map(document).collect();
     context.out.result(&json!({"remotes": documents}), || {
         let row = |remote: &Remote| {
@@ -356,7 +356,7 @@ fn remove(context: &Context, name: &str) -> Result {
         .exists()
         .then(|| lock_testnet(&folder))
         .transpose()?;
-    let mut all = remotes(&context.dir)?;
+    let mut all = context.dir.remotes()?;
     let Some(index) = all.iter().position(|remote| remote.name == name) else {
         let (name, dir) = (concealed(name), context.dir.display());
         return Err(

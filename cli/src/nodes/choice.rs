@@ -1,12 +1,12 @@
 //! Picks the nodes to ask among those of a [`Selection`]: synced ones first, and none of another chain.
 
 use super::{
-    KnownNode, LOCAL_TIMEOUT, Selection, chain_of, other_chain_text,
+    KnownNode, LOCAL_TIMEOUT, Selection, other_chain_text,
     probes::{Probes, was_silent},
 };
 use crate::{
     failure::{Exit, Failure, Result},
-    testnet::{Testnet, separates},
+    testnet::separates,
 };
 use client::{Client, ProbedNode, Readiness};
 use ledger::hash::ChainId;
@@ -94,7 +94,7 @@ impl Selection {
     /// itself synced for a few more seconds.
     pub(super) fn by_preference(&self) -> Vec<&KnownNode> {
         let mut nodes = Vec::from_iter(&self.nodes);
-        let partition = Testnet::at(&self.dir).partition();
+        let partition = self.dir.files().partition();
         if let Some(partition) = partition.filter(|_| !self.is_given) {
             nodes.sort_by_key(|node| {
                 let is_cut = |other: &&KnownNode| separates(&partition, node.name(), other.name());
@@ -107,7 +107,7 @@ impl Selection {
     /// The folder's chain. Only remotes have to be compared with it.
     pub(super) fn chain_to_check(&self) -> Result<Option<ChainId>> {
         if self.has_remotes() {
-            chain_of(&self.dir)
+            self.dir.chain_id()
         } else {
             Ok(None)
         }
@@ -154,7 +154,7 @@ impl Selection {
     /// The failure if all nodes have their folders here, or there are none.
     pub fn none_running(&self) -> Failure {
         let dir = self.dir.display();
-        let help = match (Testnet::at(&self.dir).genesis(), self.nodes.first()) {
+        let help = match (self.dir.genesis(), self.nodes.first()) {
             // Its nodes cannot start, for example before a migration.
             (Err(failure), _) if failure.code == "genesis_malformed" => failure.message,
             (_, None) => {

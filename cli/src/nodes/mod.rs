@@ -56,10 +56,7 @@ use ledger::{
     text::secrets::{concealed, without_passwords},
 };
 use node::config::{NodeDir, REMOTES_MAX, Remote, read_remotes, remotes_file};
-use std::{
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{path::Path, time::Duration};
 
 /// The advice for a node that a check expected on another chain.
 pub const OTHER_CHAIN_HELP: &str = "check the node's URL (see `tintype remote list`) and its genesis.json, or set --dir to the folder of its chain";
@@ -178,7 +175,7 @@ impl KnownNode {
 /// The nodes that a command is about, in the order of preference.
 #[derive(Clone, Debug)]
 pub struct Selection {
-    dir: PathBuf,
+    dir: Home,
     pub nodes: Vec<KnownNode>,
     /// The further validators and members. They decide nothing, and stand in for no node.
     pub others: Vec<KnownNode>,
@@ -193,7 +190,7 @@ impl Selection {
     ///
     /// # Errors
     /// `not_found` for an unknown name, `no_testnet` if a folder is needed and knows no nodes.
-    pub fn of(dir: &Path, given: &[String]) -> Result<Self> {
+    pub fn of(dir: &Home, given: &[String]) -> Result<Self> {
         let needs_folder = given.is_empty() || !given.iter().all(|text| is_node_address(text));
         let (known, others) = match needs_folder {
             true => known_and_other_nodes(dir)?,
@@ -208,7 +205,7 @@ impl Selection {
         }
         let is_given = !given.is_empty();
         Ok(Self {
-            dir: dir.to_owned(),
+            dir: dir.clone(),
             nodes: if is_given { nodes } else { known },
             others: if is_given { Vec::new() } else { others },
             is_given,
@@ -217,9 +214,9 @@ impl Selection {
     }
 
     /// These nodes of `dir`, without its remotes or the nodes that it has found.
-    pub fn only(dir: &Path, nodes: Vec<KnownNode>) -> Self {
+    pub fn only(dir: &Home, nodes: Vec<KnownNode>) -> Self {
         Self {
-            dir: dir.to_owned(),
+            dir: dir.clone(),
             nodes,
             others: Vec::new(),
             is_given: false,
@@ -231,7 +228,7 @@ impl Selection {
     /// The default folder may be a testnet that has nothing to do with the named nodes.
     #[must_use]
     pub fn bound_to_genesis(mut self, is_dir_given: bool) -> Self {
-        self.is_bound = is_dir_given && Testnet::at(&self.dir).genesis_file().exists();
+        self.is_bound = is_dir_given && self.dir.has_genesis();
         self
     }
 
@@ -312,13 +309,13 @@ pub fn local_nodes(dir: &Path) -> Result<Vec<KnownNode>> {
 }
 
 /// The local nodes, and then the remotes, or without any the validators that have an API or are missing.
-pub fn known_nodes(dir: &Path) -> Result<Vec<KnownNode>> {
+pub fn known_nodes(dir: &Home) -> Result<Vec<KnownNode>> {
     Ok(known_and_other_nodes(dir)?.0)
 }
 
 /// All hosts may have the same file of remotes, so one with the name of a local node is that node.
-fn known_and_other_nodes(dir: &Path) -> Result<(Vec<KnownNode>, Vec<KnownNode>)> {
-    let (mut nodes, remotes, found) = (local_nodes(dir)?, remotes(dir)?, FoundNodes::read(dir));
+fn known_and_other_nodes(dir: &Home) -> Result<(Vec<KnownNode>, Vec<KnownNode>)> {
+    let (mut nodes, remotes, found) = (local_nodes(dir)?, dir.remotes()?, FoundNodes::read(dir));
     for Remote { name, url, .. } in &remotes {
         if nodes.iter().all(|node| node.name() != name) {
             let client = found
@@ -349,17 +346,6 @@ fn known_and_other_nodes(dir: &Path) -> Result<(Vec<KnownNode>, Vec<KnownNode>)>
         list.push(KnownNode::Found(Box::new(node)));
     }
     Ok((nodes, others))
-}
-
-/// # Errors
-/// `config_malformed` if the file is invalid.
-pub fn remotes(dir: &Path) -> Result<Vec<Remote>> {
-    Home::at(dir).remotes()
-}
-
-/// The chain that a folder is for: that of its genesis, or else that of its remotes.
-pub fn chain_of(dir: &Path) -> Result<Option<ChainId>> {
-    Home::at(dir).chain_id()
 }
 
 /// A client for the node's API, if the node is running.

@@ -5,7 +5,7 @@
 //! or any remote could make itself the source of all answers.
 
 use super::{LOCAL_TIMEOUT, Selection, choice::HEAD_START, probes::Probes};
-use crate::{failure::Result, testnet::Testnet};
+use crate::failure::Result;
 use client::{CATCH_UP_TIMEOUT, Client, ProbedNode, ProofChecker};
 use ledger::units::Height;
 use std::{
@@ -95,7 +95,7 @@ impl Selection {
             height = (first.client.status(LOCAL_TIMEOUT)).map_or(height, |status| status.height);
         }
         let is_certified = |other: &ProbedNode| {
-            let checker = ProofChecker::new(Testnet::at(&self.dir).genesis().ok(), &other.client);
+            let checker = ProofChecker::new(self.dir.genesis().ok(), &other.client);
             !checker.has_trust() || checker.certified_root(other.head.height).is_some()
         };
         let mut newer = newer.into_iter();

@@ -60,7 +60,7 @@ impl<'a> Reading<'a> {
     /// # Errors
     /// `config_malformed` if `client.toml` is invalid.
     pub fn new(context: &'a Context, args: ReadArgs, trust: Option<Checkpoint>) -> Result<Self> {
-        let file = Testnet::at(&context.dir).client_settings_file();
+        let file = context.dir.files().client_settings_file();
         let text = match std::fs::read_to_string(&file) {
             Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
             text => text.map_err(|error| Failure::io("cannot read", &file, &error))?,

@@ -3,9 +3,8 @@
 
 use crate::{
     failure::{Exit, Failure, Result},
-    nodes::{KnownNode, chain_of, context::Context, known_nodes},
+    nodes::{KnownNode, context::Context, known_nodes},
     output::interrupt::{self, UnfinishedWork},
-    testnet::Testnet,
 };
 pub use client::Options;
 use client::{Client, Retry, SendProgress, Sender};
@@ -24,16 +23,8 @@ const WORK: &str = "transaction";
 pub fn sender(client: &Client, context: &Context) -> Result<Sender> {
     let dir = &context.dir;
     let others = other_nodes(client, context)?;
-    let folder = Testnet::at(dir);
-    let genesis = folder
-        .genesis_file()
-        .exists()
-        .then(|| folder.genesis())
-        .transpose()?;
-    let expected = match &genesis {
-        Some(genesis) => Some(genesis.chain_id()),
-        None => chain_of(dir).ok().flatten(),
-    };
+    let genesis = dir.genesis_if_any()?;
+    let expected = dir.chain_id().ok().flatten();
     let sender = match Sender::new(client) {
         // The node has died since it was chosen.
         Err(error) if error.retry() != Retry::Never && context.nodes.len() != 1 => {
@@ -59,7 +50,7 @@ pub fn sender(client: &Client, context: &Context) -> Result<Sender> {
         .or_through(others)
         .spreading_pending(context.nodes.len() != 1);
     if expected.is_some() {
-        sender = sender.in_turns(folder.sending_dir());
+        sender = sender.in_turns(dir.files().sending_dir());
     }
     if let Some(genesis) = genesis {
         sender = sender.trusting(genesis);
@@ -75,7 +66,7 @@ pub fn sender(client: &Client, context: &Context) -> Result<Sender> {
 /// Where commands note undecided transactions: in their folder, or else among the user's own files.
 pub fn notes_dir(context: &Context) -> Option<PathBuf> {
     if context.dir.is_dir() {
-        return Some(Testnet::at(&context.dir).sending_dir());
+        return Some(context.dir.files().sending_dir());
     }
     let given = env::var_os("XDG_STATE_HOME").map(PathBuf::from);
     let state = given.filter(|dir| dir.is_absolute());

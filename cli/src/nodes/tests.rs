@@ -31,7 +31,7 @@ fn with_remotes(clients: &[&Client]) -> TempDir {
 
 fn select(folder: &TempDir, given: &[&str]) -> Result<Selection> {
     let given: Vec<String> = given.iter().map(|&text| text.to_owned()).collect();
-    Selection::of(folder.path(), &given)
+    Selection::of(&Home::at(folder.path()), &given)
 }
 
 /// The order of the clients does not matter.
@@ -130,7 +130,7 @@ fn the_figure_of_absence_is_that_of_a_validator_that_gets_blocks() {
     };
     let poll = |clients: &[&Client]| {
         let folder = with_remotes(clients);
-        let mut poller = status::Poller::of(folder.path(), Vec::new());
+        let mut poller = status::Poller::of(&Home::at(folder.path()), Vec::new());
         json!(poller.poll().unwrap())
     };
     let old = client("old", true, &[]);
@@ -151,7 +151,7 @@ fn a_node_that_lacks_the_height_is_not_said_to_agree() {
         })
     };
     let folder = with_remotes(&[&at("stuck", 5), &at("paris", 900), &at("rome", 900)]);
-    let status = status::Poller::of(folder.path(), Vec::new())
+    let status = status::Poller::of(&Home::at(folder.path()), Vec::new())
         .poll()
         .unwrap();
     let compared: Vec<bool> = status.nodes.iter().map(|node| node.compared).collect();

@@ -7,13 +7,13 @@ mod peers;
 
 use crate::{
     failure::{Failure, Result},
+    home::Home,
     nodes::{
         KnownNode, Selection,
         agreement::{Certifier, ComparisonOptions, NodeVerdict, RootVerdict, UnknownReason, text},
-        chain_of,
         context::Context,
         folder::{Checked, FolderChecks, check_disk},
-        remedies, remotes,
+        remedies,
         status::{NetworkStatus, NodeStatus, State, Survey},
         strictness::{StrictArgs, unchecked},
         view::{fault_text, tolerance_verdict},
@@ -27,7 +27,6 @@ use node::config::NodeDir;
 use serde::Serialize;
 use serde_json::json;
 use snapshot::store::Inspector;
-use std::path::Path;
 
 /// Earliest plausible time in Unix seconds: the start of 2025.
 const CLOCK_MIN_S: u64 = 1_735_689_600;
@@ -77,7 +76,7 @@ pub fn run(context: &Context, strict: StrictArgs) -> Result {
         Check::new("disk", finding(check_disk(&context.dir))),
         clock(),
     ];
-    let chain = chain_of(&context.dir);
+    let chain = context.dir.chain_id();
     checks.push(Check::new("chain", check_chain(&context.dir, &chain)));
     let chain = chain.ok().flatten();
     checks.extend(upgrade_advice(&members));
@@ -88,7 +87,7 @@ pub fn run(context: &Context, strict: StrictArgs) -> Result {
         Check::new("certificates", Err((fault, help)))
     }));
     let uncertified = strict.check(uncertified_roots(context, &status.nodes));
-    let causes = Causes::find(&Testnet::at(&context.dir), &members, &status)?;
+    let causes = Causes::find(context.dir.files(), &members, &status)?;
     for ((member, folder), node) in members.iter().zip(folders).zip(&status.nodes) {
         checks.extend(check_node(member, folder, node, &causes));
     }
@@ -159,12 +158,13 @@ pub fn run(context: &Context, strict: StrictArgs) -> Result {
 
 /// The rows are those of the `members`, whatever the state of `dir` around them.
 fn survey(
-    dir: &Path,
+    dir: &Home,
     chain: Option<ChainId>,
     members: &[Member],
     folders: &[FolderChecks],
 ) -> NetworkStatus {
-    let known = members.iter().map(|member| match member.dir.path() == dir {
+    let is_own = |member: &Member| *member.dir.path() == **dir;
+    let known = members.iter().map(|member| match is_own(member) {
         true => KnownNode::Own(member.clone()),
         false => KnownNode::OfTestnet(member.clone()),
     });
@@ -173,7 +173,7 @@ fn survey(
     let survey = Survey {
         selection: &Selection::only(dir, known.collect()),
         chain,
-        injected: &Testnet::at(dir).faults().unwrap_or_default(),
+        injected: &dir.files().faults().unwrap_or_default(),
         roots: ComparisonOptions {
             certifier: certifier.as_ref(),
             adds_validators: true,
@@ -233,11 +233,11 @@ fn described(failure: Failure) -> (String, String) {
 }
 
 /// Checks that the folder names one chain, in its genesis and in its remotes.
-fn check_chain(dir: &Path, chain: &Result<Option<ChainId>>) -> Finding {
+fn check_chain(dir: &Home, chain: &Result<Option<ChainId>>) -> Finding {
     let Some(chain) = chain.clone().map_err(described)? else {
         return Ok("none yet".into());
     };
-    for remote in remotes(dir).map_err(described)? {
+    for remote in dir.remotes().map_err(described)? {
         if let Some(other) = remote.chain_id.filter(|other| *other != chain) {
             let found = format!("{} runs chain {other:.12}, not {chain:.12}", remote.name);
             let help = "check genesis.json, or run `tintype remote remove`";

@@ -4,9 +4,9 @@ use super::{RestoreArgs, belongings};
 use crate::{
     archives::restored::print,
     failure::{Failure, Result},
-    home::inherited,
+    home::{Home, inherited},
     names::typed::unknown_hex,
-    nodes::{context::Context, remotes},
+    nodes::context::Context,
     setup::settings::{SettingsArgs, host_config},
     testnet::create::create_host,
 };
@@ -235,9 +235,9 @@ impl HostArgs {
 
     /// The remotes of the first folder that has some, without what was true of the old chain.
     fn earlier_remotes(&self, folders: [&NodeDir; 2]) -> Result<Vec<Remote>> {
-        let mut found = remotes(folders[0].path())?;
+        let mut found = Home::at(folders[0].path()).remotes()?;
         if found.is_empty() {
-            found = remotes(folders[1].path())?;
+            found = Home::at(folders[1].path()).remotes()?;
         }
         for remote in &mut found {
             let validator = self.validators().find(|v| v.name == remote.name);

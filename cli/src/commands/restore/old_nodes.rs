@@ -6,6 +6,7 @@
 use super::RestoreArgs;
 use crate::{
     failure::{Failure, Result},
+    home::Home,
     nodes::{
         KnownNode, REMOTE_TIMEOUT, Selection, ask_all, context::Context, credentials, local_nodes,
         remedies::quoted_path,
@@ -121,7 +122,8 @@ fn remote_nodes(folders: &BTreeSet<PathBuf>) -> Vec<Client> {
         // A remote whose token is missing is reported when it refuses the request.
         let _ = credentials::load(folder);
     }
-    let known = folders.iter().flat_map(|dir| Selection::of(dir, &[]));
+    let homes = folders.iter().map(Home::at);
+    let known = homes.flat_map(|home| Selection::of(&home, &[]));
     let known = known.flat_map(|selection| [selection.nodes, selection.others].concat());
     let remote = known.filter(|node| matches!(node, KnownNode::Remote(_) | KnownNode::Found(_)));
     remote.flat_map(|node| node.client()).collect()

@@ -218,6 +218,7 @@ fn troubles(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::home::Home;
     use crate::nodes::fake_node::{node, status};
     use serde_json::{Value, json};
 
@@ -233,7 +234,7 @@ mod tests {
         ];
         let urls = nodes.iter().map(|node| node.url().to_owned()).collect();
         let folder = tempfile::tempdir().unwrap();
-        let status = Poller::of(folder.path(), urls).poll().unwrap();
+        let status = Poller::of(&Home::at(folder.path()), urls).poll().unwrap();
         [check_health(&status), check_ready(&status)]
             .map(|checked| checked.err().map(|f| (f.exit, f.code.into_owned())))
     }

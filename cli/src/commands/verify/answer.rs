@@ -10,7 +10,6 @@ use crate::{
         strictness::{StrictArgs, unchecked},
     },
     output::table::{fields, grouped},
-    testnet::Testnet,
     text::operation::describe,
 };
 use clap::Args;
@@ -65,7 +64,7 @@ pub fn run(context: &Context, args: &AnswerArgs) -> Result {
 fn read_genesis(context: &Context, args: &AnswerArgs) -> Result<Genesis> {
     match &args.genesis {
         Some(file) => Ok(read_genesis_as_client(file)?),
-        None => Testnet::at(&context.dir).genesis().map_err(|failure| {
+        None => context.dir.genesis().map_err(|failure| {
             failure.help("set --genesis to the chain's genesis.json, --dir to the folder that contains it, or --trust to the answer's block")
         }),
     }

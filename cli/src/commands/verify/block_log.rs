@@ -3,7 +3,6 @@
 use crate::{
     failure::{Exit, Failure, Result},
     nodes::{
-        chain_of,
         context::Context,
         remedies::{NodePlace, quoted_path},
         strictness::{StrictArgs, unchecked},
@@ -67,7 +66,8 @@ fn check_chain(context: &Context, dir: &NodeDir) -> Result {
         return Ok(());
     }
     let found = dir.genesis()?.chain_id();
-    let Some(expected) = chain_of(&context.dir)?.filter(|expected| *expected != found) else {
+    let own = context.dir.chain_id()?;
+    let Some(expected) = own.filter(|expected| *expected != found) else {
         return Ok(());
     };
     let message = format!(

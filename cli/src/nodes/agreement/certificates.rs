@@ -1,7 +1,7 @@
 //! Fetches the header of a height from one of several nodes, and verifies its certificate.
 
 use super::{AnsweringNode, SOURCES_MAX};
-use crate::{failure::Result, testnet::Testnet};
+use crate::{failure::Result, home::Home};
 use client::{light_block, light_block_or_later};
 use ledger::{
     genesis::Genesis,
@@ -13,7 +13,6 @@ use ledger::{
 };
 use std::{
     collections::BTreeMap,
-    path::Path,
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
@@ -40,10 +39,8 @@ pub(super) type Certification = std::result::Result<LightBlock, Uncertified>;
 
 impl Certifier {
     /// Trusts `block`, or else the genesis in `dir`. Returns `None` without either.
-    pub fn of_folder(dir: &Path, block: Option<Checkpoint>) -> Result<Option<Self>> {
-        let folder = Testnet::at(dir);
-        let genesis = folder.genesis_file().exists().then(|| folder.genesis());
-        Ok(Self::new(genesis.transpose()?.as_ref(), block))
+    pub fn of_folder(dir: &Home, block: Option<Checkpoint>) -> Result<Option<Self>> {
+        Ok(Self::new(dir.genesis_if_any()?.as_ref(), block))
     }
 
     pub fn new(genesis: Option<&Genesis>, block: Option<Checkpoint>) -> Option<Self> {

@@ -7,34 +7,30 @@ use super::{
 };
 use crate::{
     failure::Result,
+    home::Home,
     nodes::{
         Selection,
         agreement::{Certifier, ComparisonOptions},
-        chain_of, local_nodes,
+        local_nodes,
     },
     testnet::Testnet,
 };
 use client::api::RemedyKind;
 use ledger::hash::ChainId;
-use std::{
-    fs,
-    path::{Path, PathBuf},
-    time::{Duration, Instant, SystemTime},
-};
+use std::time::{Duration, Instant};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Polls nodes over connections that stay open. Nodes may be added to the folder meanwhile.
 #[derive(Debug)]
 pub struct Poller {
-    dir: PathBuf,
+    dir: Home,
     /// As in `--node`. `None` stands for the nodes whose folders are here, without remotes.
     given: Option<Vec<String>>,
     /// The nodes of the last poll.
     selection: Option<Selection>,
     chain: Option<ChainId>,
     certifier: Option<Certifier>,
-    genesis_written: Option<SystemTime>,
     clients: OpenClients,
     folders: FolderCache,
     is_patient: bool,
@@ -45,21 +41,20 @@ pub struct Poller {
 impl Poller {
     /// For the nodes of a testnet.
     pub fn new(testnet: &Testnet) -> Result<Self> {
-        let mut poller = Self::of(testnet.dir(), Vec::new());
+        let mut poller = Self::of(&Home::at(testnet.dir()), Vec::new());
         poller.given = None;
-        poller.read_genesis()?;
+        poller.chain = Some(poller.dir.genesis()?.chain_id());
         Ok(poller)
     }
 
     /// For the nodes of a [`Selection`].
-    pub fn of(dir: &Path, given: Vec<String>) -> Self {
+    pub fn of(dir: &Home, given: Vec<String>) -> Self {
         Self {
-            dir: dir.to_owned(),
+            dir: dir.clone(),
             given: Some(given),
             selection: None,
             chain: None,
             certifier: None,
-            genesis_written: None,
             clients: OpenClients::new(),
             folders: FolderCache::default(),
             is_patient: false,
@@ -96,7 +91,7 @@ impl Poller {
         let survey = Survey {
             selection: &selection,
             chain: self.chain,
-            injected: &Testnet::at(&self.dir).faults()?,
+            injected: &self.dir.files().faults()?,
             roots: ComparisonOptions {
                 certifier: self.certifier.as_ref(),
                 adds_validators: self.asks_found && self.given.as_ref().is_some_and(Vec::is_empty),
@@ -139,19 +134,16 @@ impl Poller {
         if selection.nodes.is_empty() && self.given.is_some() {
             return Err(selection.none_running());
         }
-        match genesis_written(&self.dir) {
-            None => self.chain = chain_of(&self.dir)?,
-            written if written != self.genesis_written => self.read_genesis()?,
-            Some(_) => {}
-        }
+        self.follow_chain()?;
         Ok(selection.bound_to_genesis(self.is_dir_given))
     }
 
-    fn read_genesis(&mut self) -> Result {
-        let written = genesis_written(&self.dir);
-        let genesis = Testnet::at(&self.dir).genesis()?;
-        (self.genesis_written, self.chain) = (written, Some(genesis.chain_id()));
-        self.certifier = Certifier::new(Some(&genesis), None);
+    fn follow_chain(&mut self) -> Result {
+        let chain = self.dir.chain_id()?;
+        if chain != self.chain || self.certifier.is_none() {
+            self.certifier = Certifier::of_folder(&self.dir, None)?;
+        }
+        self.chain = chain;
         Ok(())
     }
 }
@@ -167,11 +159,4 @@ fn excuse_launch(status: &mut NetworkStatus) {
             _ => true,
         }
     });
-}
-
-fn genesis_written(dir: &Path) -> Option<SystemTime> {
-    fs::metadata(Testnet::at(dir).genesis_file())
-        .ok()?
-        .modified()
-        .ok()
 }

@@ -9,7 +9,7 @@ use crate::{
         others::{self, OtherNode},
         remedies::{Advice, NodePlace},
     },
-    testnet::{Testnet, layout::Layout},
+    testnet::layout::Layout,
 };
 use client::{
     Client,
@@ -81,7 +81,7 @@ impl Survey<'_> {
 
     fn ask(&self, known: &[KnownNode], clients: &mut OpenClients) -> Vec<NodeStatus> {
         // `doctor` reports a damaged file.
-        let layout = Layout::of(&Testnet::at(&self.selection.dir)).unwrap_or_default();
+        let layout = Layout::of(self.selection.dir.files()).unwrap_or_default();
         let prepared = known.iter().map(|known| {
             let certifier = self.roots.certifier;
             let validator = certifier.is_some_and(|one| one.is_in_genesis(known.name()));
@@ -183,7 +183,7 @@ impl Survey<'_> {
     }
 
     fn is_testnet_down(&self, remedies: &[Advice]) -> bool {
-        let members = || Testnet::at(&self.selection.dir).members();
+        let members = || self.selection.dir.files().members();
         remedies.len() > 1
             && (remedies.iter()).all(|advice| advice.remedy.kind == RemedyKind::Start)
             && members().is_ok_and(|all| all.len() == remedies.len())

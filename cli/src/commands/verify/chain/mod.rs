@@ -13,7 +13,7 @@ use crate::{
         strictness::{StrictArgs, unchecked},
     },
     output::table::{fields, grouped, or_dash, table},
-    testnet::{Testnet, create::now},
+    testnet::create::now,
 };
 use clap::Args;
 use client::{
@@ -101,7 +101,7 @@ struct Witness {
 /// # Errors
 /// Exit code 4 if a header is invalid, or if the chain has forked; 5 if no node is reachable.
 pub fn run(context: &Context, args: &ChainArgs) -> Result {
-    let genesis = Testnet::at(&context.dir).genesis();
+    let genesis = context.dir.genesis();
     let selection = context.selection()?;
     // The report names the remotes that do not answer, or show another block.
     let clients = match selection.has_remotes() && selection.nodes.len() > 1 {

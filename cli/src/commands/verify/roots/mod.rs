@@ -10,7 +10,6 @@ use crate::{
     nodes::{
         KnownNode, OTHER_CHAIN_HELP, Selection,
         agreement::{Certifier, ComparisonOptions, NodeVerdict, RootVerdict, UnknownReason, text},
-        chain_of,
         context::Context,
         pinning::pinned_genesis,
         proofs::proof_checker,
@@ -44,7 +43,7 @@ pub fn run(
         .selection()?
         .bound_to_genesis(context.dir_given && trust.is_none());
     let certifier = certifier(context, &selection, trust)?;
-    let chain = chain_of(&context.dir)?;
+    let chain = context.dir.chain_id()?;
     let mut options = ComparisonOptions {
         certifier: certifier.as_ref(),
         height,
@@ -279,6 +278,7 @@ fn help_for_difference(selection: &Selection, roots: &Roots) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::home::Home;
     use crate::nodes::fake_node::{node, status};
     use client::Client;
     use serde_json::json;
@@ -300,7 +300,8 @@ mod tests {
     fn outcome(others: &[&Client]) -> (String, Option<String>) {
         let folder = tempfile::tempdir().unwrap();
         let paris = at("paris", "paris", 100, "00");
-        let mut selection = Selection::of(folder.path(), &[paris.url().to_owned()]).unwrap();
+        let mut selection =
+            Selection::of(&Home::at(folder.path()), &[paris.url().to_owned()]).unwrap();
         let all = std::iter::once(&paris).chain(others.iter().copied());
         selection.nodes = all.cloned().map(KnownNode::Remote).collect();
         let roots = compare_nodes(&selection, None, ComparisonOptions::default()).unwrap();
