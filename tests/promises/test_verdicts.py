@@ -67,6 +67,29 @@ class BehindRelays(Scene):
         eventually("d agrees again", lambda: program.run("verify roots --dir desk")[0] == 0)
 
 
+class WipedBehindRelay(Scene):
+    def test_only_the_wiped_validator_gets_a_remedy(self):
+        program, port = self.program, self.program.reserve_ports()
+        net = Network(program, {"a": 3, "b": 1})
+        self.addCleanup(lambda: net.kill(*net.running))
+        addresses = f"--listen /ip4/127.0.0.1/tcp/{port} --http 127.0.0.1:{port + 1}"
+        program(f"init --dir hub --no-discovery --genesis {net.genesis} {addresses}")
+        for node in "ab":
+            file = program.folder / node / "tintype.toml"
+            peers = f'peers = ["/ip4/127.0.0.1/tcp/{port}"]\ndiscovery = false'
+            file.write_text(re.sub(r"(?ms)^peers = \[.*?\]", peers, file.read_text()))
+        net.start("hub", "a", "b")
+        program.reach("b", 2)
+        net.kill("b")
+        shutil.rmtree(program.folder / "b/wal")
+        net.start("b")
+        eventually("both report it", lambda: all(program.status(node)["problems"] for node in "ab"))
+        eventually("b follows the chain", lambda: program.status("b")["ready"])
+        status = program(f"status {program.url('a')} {program.url('b')} --dir a", 1)
+        self.assertEqual([(one["node"], one["kind"]) for one in status["remedies"]], [("b", "vote_from")])
+        self.assertEqual([one["kind"] for one in status["nodes"][1]["problem_details"]], ["not_voting"])
+
+
 class AnotherChain(Scene):
     def test_nodes_must_run_the_chain_of_a_chosen_folder(self):
         program = self.program
