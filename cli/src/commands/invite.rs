@@ -29,7 +29,7 @@ pub struct InviteArgs {
 pub fn run(context: &Context, args: &InviteArgs) -> Result {
     let mut selection = context.selection()?;
     // The invitation vouches for a block, so no other host may choose it.
-    selection.nodes.retain(|node| node.member().is_some());
+    selection.nodes.retain(|node| node.local().is_some());
     if selection.nodes.is_empty() {
         return Err(
             Failure::usage("an invitation needs a node whose folder is here")
@@ -88,7 +88,7 @@ fn peers(
 ) -> Result<Vec<(PublicKey, Vec<String>)>> {
     let listed: api::Nodes = client.get(api::paths::NODES)?;
     let member = context
-        .members()?
+        .local_nodes()?
         .into_iter()
         .find(|one| one.name == client.name());
     let config = member.map(|member| member.dir.config()).transpose()?;

@@ -189,7 +189,7 @@ fn add(context: &Context, client: &Client, chain_id: Option<ChainId>) -> Result 
 /// Whether `--chain-id` moves a folder without nodes to another chain. A new name beside the old
 /// chain's remotes is more likely the wrong folder.
 fn replaces_chain(dir: &Home, new: &Remote) -> Result<bool> {
-    if new.chain_id.is_none() || !may_pin(dir) || !dir.files().members()?.is_empty() {
+    if new.chain_id.is_none() || !may_pin(dir) || !dir.files().nodes()?.is_empty() {
         return Ok(false);
     }
     let is_same = |old: &Remote| old.name == new.name && old.url == new.url;
@@ -290,7 +290,7 @@ fn refuse_local_name(dir: &Home, name: &str, key: Option<PublicKey>) -> Result {
     }
     for node in local_nodes(dir)? {
         let own = node
-            .member()
+            .local()
             .and_then(|member| Some(member.dir.key().ok()?.public_key()));
         let has_key = key.zip(own).map(|(key, own)| key == own);
         let is_itself = matches!(node, KnownNode::Own(_)) && has_key != Some(false);

@@ -6,7 +6,7 @@ use crate::{
     names::token_file::read_token,
     nodes::context::Context,
     output::table::table,
-    testnet::{Member, lock::lock_testnet},
+    testnet::{LocalNode, lock::lock_testnet},
 };
 use clap::{Subcommand, ValueEnum};
 use ledger::text::secrets::concealed;
@@ -55,7 +55,7 @@ pub fn run(context: &Context, command: &TokenCommand) -> Result {
     let _lock = is_change
         .then(|| lock_testnet(context.dir.files()))
         .transpose()?;
-    let read = |node: Member| Ok((read_tokens(&node.dir.tokens_file())?, node));
+    let read = |node: LocalNode| Ok((read_tokens(&node.dir.tokens_file())?, node));
     let files = nodes.into_iter().map(read).collect::<Result<Vec<_>>>()?;
     match command {
         TokenCommand::Add {
@@ -74,18 +74,18 @@ pub fn run(context: &Context, command: &TokenCommand) -> Result {
     }
 }
 
-type Files = Vec<(Vec<StoredToken>, Member)>;
+type Files = Vec<(Vec<StoredToken>, LocalNode)>;
 
 /// The node of the folder, or those of the testnet that `--node` names, or all of these.
-fn nodes(context: &Context) -> Result<Vec<Member>> {
+fn nodes(context: &Context) -> Result<Vec<LocalNode>> {
     let nodes = match context.nodes.as_slice() {
-        [] => context.members()?,
+        [] => context.local_nodes()?,
         names => {
-            let member = |name: &String| {
+            let node = |name: &String| {
                 let (dir, name) = (context.node_dir(Some(name))?, name.clone());
-                Ok(Member { name, dir })
+                Ok(LocalNode { name, dir })
             };
-            names.iter().map(member).collect::<Result<_>>()?
+            names.iter().map(node).collect::<Result<_>>()?
         }
     };
     match nodes.is_empty() {

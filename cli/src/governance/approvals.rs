@@ -87,8 +87,8 @@ impl Approving<'_> {
         let mut keys = Vec::new();
         let mut addresses = Vec::new();
         let mut has_validator = false;
-        for member in self.context.members()? {
-            let key = member.dir.key()?;
+        for node in self.context.local_nodes()? {
+            let key = node.dir.key()?;
             let is_validator = state.voters().get(&key.address()).is_some();
             has_validator |= is_validator;
             let is_needed = !Progress::of(state, change, &addresses).quorum;

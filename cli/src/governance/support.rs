@@ -68,6 +68,6 @@ pub fn check_support(context: &Context, upgrade: &Upgrade, version: u32) -> Resu
 }
 
 fn is_node_of(node: &KnownNode, validator: &UpgradeValidator) -> bool {
-    let key = node.member().and_then(|one| one.dir.validator_key().ok());
+    let key = node.local().and_then(|one| one.dir.validator_key().ok());
     key.is_some_and(|key| key.address() == validator.address)
 }

@@ -26,8 +26,8 @@ pub fn checker_for<'a>(
     client: &'a Client,
     genesis: Genesis,
 ) -> ProofChecker<'a> {
-    let members = context.members().unwrap_or_default();
-    let mut own = members.iter().filter_map(running_client);
+    let nodes = context.local_nodes().unwrap_or_default();
+    let mut own = nodes.iter().filter_map(running_client);
     let is_own = own.any(|own| own.url() == client.url());
     ProofChecker::new(Some(genesis), client)
         .any_age()

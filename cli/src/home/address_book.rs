@@ -3,7 +3,7 @@
 use super::{Home, inherited};
 use crate::{
     failure::{Failure, Result},
-    testnet::Member,
+    testnet::LocalNode,
 };
 use ledger::{hash::Address, keys::PublicKey};
 use std::collections::BTreeMap;
@@ -42,7 +42,7 @@ impl AddressBook {
             book.key_names.insert(key.public_key(), config.name.clone());
             book.addresses.entry(config.name).or_insert(key.address());
         }
-        for Member { name, dir } in book.or_empty(home.files().members()) {
+        for LocalNode { name, dir } in book.or_empty(home.files().nodes()) {
             if let Ok(key) = dir.key() {
                 book.genesis_validators.remove(&name);
                 book.addresses.insert(name, key.address());

@@ -127,7 +127,7 @@ impl Names {
     }
 
     /// The public key of the testnet's node with this name.
-    pub fn member_key(&self, name: &str) -> Option<PublicKey> {
+    pub fn node_key(&self, name: &str) -> Option<PublicKey> {
         let dir = is_name(name).then(|| self.home.files().node_dir(name))?;
         Some(dir.key().ok()?.public_key())
     }
@@ -141,8 +141,8 @@ impl Names {
         text: &str,
         keys: impl Iterator<Item = PublicKey>,
     ) -> Result<Option<PublicKey>> {
-        let members = self.home.files().members().unwrap_or_default().into_iter();
-        let dirs = members.map(|member| member.dir);
+        let nodes = self.home.files().nodes().unwrap_or_default().into_iter();
+        let dirs = nodes.map(|node| node.dir);
         let dirs = dirs.chain([NodeDir::new(&self.home)]);
         let local = dirs.filter_map(|dir| Some(dir.key().ok()?.public_key()));
         let keys: BTreeMap<_, _> = keys.chain(local).map(|key| (key.address(), key)).collect();
@@ -350,9 +350,9 @@ impl Names {
         let book = self.home.address_book();
         let mut names = book.addresses()?.clone();
         names.retain(|name, address| !book.is_genesis_validator(name, address));
-        let members = self.home.files().members()?.into_iter();
-        let local = members
-            .map(|member| member.name)
+        let nodes = self.home.files().nodes()?.into_iter();
+        let local = nodes
+            .map(|node| node.name)
             .chain(self.client_keys()?)
             .filter_map(|name| read_key(&self.file_of(&name).ok()?).ok());
         let keys = local

@@ -33,7 +33,7 @@ impl Selection {
                 break;
             }
             probes.ask(node);
-            probes.wait(|probes| match node.member() {
+            probes.wait(|probes| match node.local() {
                 _ if is_found(probes) || probes.answers.contains_key(&index) => Duration::ZERO,
                 Some(_) => LOCAL_TIMEOUT,
                 None => HEAD_START,

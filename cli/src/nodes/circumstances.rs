@@ -5,7 +5,7 @@ use super::{context::Context, is_same_url, remedies::quoted_path, running_client
 use crate::{
     failure::Failure,
     testnet::{
-        DEFAULT_DIR, Member, Testnet,
+        DEFAULT_DIR, LocalNode, Testnet,
         process::{ProcessState, process_state},
     },
 };
@@ -62,8 +62,8 @@ fn add_help(failure: &mut Failure, advice: &str) {
 }
 
 fn is_url_in(testnet: &Testnet, url: &str) -> bool {
-    let members = testnet.members().unwrap_or_default();
-    let mut clients = members.iter().filter_map(running_client);
+    let nodes = testnet.nodes().unwrap_or_default();
+    let mut clients = nodes.iter().filter_map(running_client);
     clients.any(|client| is_same_url(client.url(), url.trim_end_matches('/')))
 }
 
@@ -139,13 +139,13 @@ fn validators_down(testnet: &Testnet) -> Option<Vec<(String, ProcessState)>> {
     let validators = testnet.genesis().ok()?.validators;
     let mut down = Vec::new();
     for validator in &validators {
-        let member = Member {
+        let node = LocalNode {
             name: validator.name.clone(),
             dir: testnet.node_dir(&validator.name),
         };
-        let state = process_state(&member);
-        if state != ProcessState::Running && member.dir.path().is_dir() {
-            down.push((member.name, state));
+        let state = process_state(&node);
+        if state != ProcessState::Running && node.dir.path().is_dir() {
+            down.push((node.name, state));
         }
     }
     (3 * down.len() >= validators.len() && down.len() < validators.len()).then_some(down)

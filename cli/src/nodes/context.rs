@@ -5,7 +5,7 @@ use crate::{
     home::Home,
     nodes::{KnownNode, Selection, local_nodes, remedies::quoted_path},
     output::Output,
-    testnet::{DEFAULT_DIR, Member, Testnet},
+    testnet::{DEFAULT_DIR, LocalNode, Testnet},
 };
 use client::{Client, from_nodes_in_order};
 use ledger::units::Height;
@@ -194,13 +194,9 @@ impl Context {
     }
 
     /// The nodes whose folders are here, see [`local_nodes`].
-    pub fn members(&self) -> Result<Vec<Member>> {
+    pub fn local_nodes(&self) -> Result<Vec<LocalNode>> {
         let nodes = local_nodes(&self.dir)?;
-        Ok(nodes
-            .iter()
-            .filter_map(KnownNode::member)
-            .cloned()
-            .collect())
+        Ok(nodes.iter().filter_map(KnownNode::local).cloned().collect())
     }
 
     /// The folder of the node with this path or name. Without one, the folder set with `--dir`.
@@ -220,7 +216,7 @@ impl Context {
             return Err(Failure::usage(message).help("add the name or the folder of a node"));
         };
         let named = Selection::of(&self.dir, &[node.to_owned()])?.nodes;
-        let member = named.iter().find_map(KnownNode::member);
+        let member = named.iter().find_map(KnownNode::local);
         member.map(|member| member.dir.clone()).ok_or_else(|| {
             Failure::usage(format!("the folder of {node} is not here"))
                 .help("this command reads the node's files: run it on the node's host, with --dir")

@@ -46,7 +46,7 @@ pub(crate) use client::ask_all;
 use crate::{
     failure::{Exit, Failure, Result},
     home::Home,
-    testnet::{Member, Testnet, not_running},
+    testnet::{LocalNode, Testnet, not_running},
 };
 use agreement::{AnsweringNode, ComparisonRole, NodeToCompare};
 use client::{Client, api::Status, is_node_address, paths};
@@ -67,9 +67,9 @@ pub const REMOTE_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(Clone, Debug)]
 pub enum KnownNode {
-    OfTestnet(Member),
+    OfTestnet(LocalNode),
     /// The node whose folder is `--dir`.
-    Own(Member),
+    Own(LocalNode),
     /// A remote, or a URL in `--node`.
     Remote(Client),
     Found(Box<FoundNode>),
@@ -78,16 +78,16 @@ pub enum KnownNode {
 impl KnownNode {
     pub fn name(&self) -> &str {
         match self {
-            Self::OfTestnet(member) | Self::Own(member) => &member.name,
+            Self::OfTestnet(node) | Self::Own(node) => &node.name,
             Self::Remote(client) => client.name(),
             Self::Found(found) => &found.name,
         }
     }
 
     /// The node with its folder, if that is on this machine.
-    pub const fn member(&self) -> Option<&Member> {
+    pub const fn local(&self) -> Option<&LocalNode> {
         match self {
-            Self::OfTestnet(member) | Self::Own(member) => Some(member),
+            Self::OfTestnet(node) | Self::Own(node) => Some(node),
             Self::Remote(_) | Self::Found(_) => None,
         }
     }
@@ -124,7 +124,7 @@ impl KnownNode {
     /// Describes a node that has not answered. `dir` is the folder that knows it.
     fn silent(&self, dir: &Path, why: String, role: ComparisonRole) -> NodeToCompare {
         let key = match self {
-            Self::OfTestnet(member) | Self::Own(member) => member.dir.validator_key().ok(),
+            Self::OfTestnet(node) | Self::Own(node) => node.dir.validator_key().ok(),
             Self::Found(found) => found.listed.validator,
             Self::Remote(client) => (read_remotes(dir).into_iter().flatten())
                 .find(|remote| remote.name == client.name())
@@ -148,11 +148,11 @@ impl KnownNode {
         match self {
             Self::Remote(client) => Ok(client.clone()),
             Self::Found(found) => found.client(),
-            Self::OfTestnet(member) => running_client(member).ok_or_else(stopped),
-            Self::Own(member) => running_client(member).ok_or_else(|| {
+            Self::OfTestnet(node) => running_client(node).ok_or_else(stopped),
+            Self::Own(node) => running_client(node).ok_or_else(|| {
                 stopped().help(format!(
                     "start its service or run `tintype node --dir {}`, or ask another node with --node",
-                    member.dir.path().display()
+                    node.dir.path().display()
                 ))
             }),
         }
@@ -254,7 +254,7 @@ impl Selection {
     }
 
     pub fn has_remotes(&self) -> bool {
-        self.nodes.iter().any(|node| node.member().is_none())
+        self.nodes.iter().any(|node| node.local().is_none())
     }
 
     /// The chain that these nodes should run, if those that answer run `found`. That is the chain
@@ -294,7 +294,7 @@ pub fn local_nodes(dir: &Path) -> Result<Vec<KnownNode>> {
     let single = NodeDir::new(dir);
     if single.config_file().is_file() {
         let name = single.config()?.name;
-        return Ok(vec![KnownNode::Own(Member { name, dir: single })]);
+        return Ok(vec![KnownNode::Own(LocalNode { name, dir: single })]);
     }
     let testnet = match remotes_file(dir).exists() {
         true => Testnet::at(dir),
@@ -304,8 +304,8 @@ pub fn local_nodes(dir: &Path) -> Result<Vec<KnownNode>> {
             )
         })?,
     };
-    let members = testnet.members()?.into_iter();
-    Ok(members.map(KnownNode::OfTestnet).collect())
+    let nodes = testnet.nodes()?.into_iter();
+    Ok(nodes.map(KnownNode::OfTestnet).collect())
 }
 
 /// The local nodes, and then the remotes, or without any the validators that have an API or are missing.
@@ -349,11 +349,11 @@ fn known_and_other_nodes(dir: &Home) -> Result<(Vec<KnownNode>, Vec<KnownNode>)>
 }
 
 /// A client for the node's API, if the node is running.
-pub fn running_client(member: &Member) -> Option<Client> {
-    let info = member.dir.running()?;
-    let client = Client::new(&member.name, &info.http).without_proxy();
+pub fn running_client(node: &LocalNode) -> Option<Client> {
+    let info = node.dir.running()?;
+    let client = Client::new(&node.name, &info.http).without_proxy();
     // The address is one of this host, even if it is not a loopback address.
-    Some(client.with_token(member.dir.token()).allow_http(true))
+    Some(client.with_token(node.dir.token()).allow_http(true))
 }
 
 /// `localhost` and the address that a node listens on for all interfaces both mean this machine.

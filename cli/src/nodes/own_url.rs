@@ -17,7 +17,7 @@ pub fn with_folder_token(dir: &Path, client: Client) -> Client {
     }
     let nodes = local_nodes(dir).unwrap_or_default();
     let own = nodes.iter().find_map(|node| {
-        let dir = &node.member()?.dir;
+        let dir = &node.local()?.dir;
         let listens = dir.running()?.http.strip_prefix("http://")?.parse().ok()?;
         let url = url_of_socket(client.url(), listens)?;
         let token = dir.token().filter(|_| !dir.runs_in_other_container())?;

@@ -34,7 +34,7 @@ impl Selection {
             for (index, node) in nodes.iter().enumerate() {
                 match probes.answers.get(&index) {
                     Some(Ok(one)) if self.is_ideal(one, own) => return true,
-                    None if node.member().is_some() => return false,
+                    None if node.local().is_some() => return false,
                     _ => {}
                 }
             }

@@ -148,7 +148,7 @@ impl<'a> Reading<'a> {
         let is_named =
             |node: &&KnownNode| !self.context.nodes.is_empty() || matches!(node, KnownNode::Own(_));
         let has_spaces = |node: &&KnownNode| {
-            let config = node.member().and_then(|member| member.dir.config().ok());
+            let config = node.local().and_then(|member| member.dir.config().ok());
             config.is_some_and(|config| !config.sync.spaces.is_empty())
         };
         let mut followers = nodes.iter().filter(is_named).filter(has_spaces);

@@ -287,10 +287,10 @@ impl NodePlace {
             Self::Testnet(home, _) => {
                 let ((restore, old), count) = (begin(home, false)?, validators.len());
                 let testnet = Testnet::at(home);
-                let members = testnet.members().ok()?;
+                let nodes = testnet.nodes().ok()?;
                 let has_sentries = Layout::of(&testnet).is_ok_and(|layout| layout.has_sentries());
                 let layout = if has_sentries { " --sentries" } else { "" };
-                let sources = sources(members.iter().map(|member| &member.dir));
+                let sources = sources(nodes.iter().map(|node| &node.dir));
                 format!(
                     "tintype testnet down --dir {old} && {restore} {sources} --validators {count}{layout}"
                 )

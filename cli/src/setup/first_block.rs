@@ -22,12 +22,12 @@ pub const FIRST_BLOCK_TIMEOUT: Duration = Duration::from_secs(60);
 pub fn start_in_background(context: &Context, testnet: &Testnet) -> Result {
     // Holding it would make `testnet down` interrupt this command.
     drop(LauncherLock::acquire(testnet)?);
-    let members = testnet.members()?;
+    let nodes = testnet.nodes()?;
     let never = || false;
-    launch::start(context.out, testnet, &members, None, &never)?;
+    launch::start(context.out, testnet, &nodes, None, &never)?;
     let mut poller = Poller::new(testnet)?;
     first_block(&mut poller, testnet, FIRST_BLOCK_TIMEOUT, &never)?;
-    settle(context.out, testnet, &members).map(drop)
+    settle(context.out, testnet, &nodes).map(drop)
 }
 
 /// Waits until a node that is ready has a new block. Before that, nodes refuse transactions.
@@ -44,7 +44,7 @@ pub fn first_block(
         let polled_at = Instant::now();
         let status = poller.poll()?;
         if status.nodes.iter().any(|node| node.pid.is_none()) {
-            process::check_had_threads(&testnet.members()?)?;
+            process::check_had_threads(&testnet.nodes()?)?;
         }
         // A large testnet may need longer than the limit to connect, and to adapt its timeouts.
         // Further rounds are no progress once each node has had its turn.
@@ -73,7 +73,7 @@ pub fn first_block(
             return Err(process::interrupted());
         }
         if status.nodes.iter().all(|node| node.pid.is_none())
-            && let Some(first) = testnet.members()?.first()
+            && let Some(first) = testnet.nodes()?.first()
         {
             return Err(process::ended(first, "exited before the first block"));
         }

@@ -5,7 +5,7 @@ use crate::{
     failure::Result,
     nodes::status::{NetworkStatus, NodeStatus, Poller, State},
     output::Output,
-    testnet::{Member, Testnet, layout::Layout, process},
+    testnet::{LocalNode, Testnet, layout::Layout, process},
 };
 use client::api::Partition;
 use ledger::units::Height;
@@ -17,7 +17,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(30);
 
 /// Waits until the nodes have the newest block, and those that were just `started` take part in the
 /// chain. It does not wait for what a fault or a missing quorum prevents.
-pub fn settle(out: Output, testnet: &Testnet, started: &[Member]) -> Result<NetworkStatus> {
+pub fn settle(out: Output, testnet: &Testnet, started: &[LocalNode]) -> Result<NetworkStatus> {
     settle_unless(out, testnet, started, &|| false)
 }
 
@@ -25,7 +25,7 @@ pub fn settle(out: Output, testnet: &Testnet, started: &[Member]) -> Result<Netw
 pub fn settle_unless(
     out: Output,
     testnet: &Testnet,
-    started: &[Member],
+    started: &[LocalNode],
     is_interrupted: &dyn Fn() -> bool,
 ) -> Result<NetworkStatus> {
     let mut deadline = Instant::now() + SETTLE_TIMEOUT;
@@ -76,7 +76,7 @@ pub fn settle_unless(
 
 struct SettledTestnet<'a> {
     height: Option<Height>,
-    started: &'a [Member],
+    started: &'a [LocalNode],
     layout: Layout,
     partition: Partition,
     /// A started node is ready only after a new block, which an idle chain may not make for hours.

@@ -31,7 +31,7 @@ impl Testnet {
 
     /// Brings `accounts.json` up to date, if this folder has the nodes of a testnet.
     pub fn publish_accounts(&self) -> Result {
-        if self.members()?.is_empty() || !self.genesis_file().is_file() {
+        if self.nodes()?.is_empty() || !self.genesis_file().is_file() {
             return Ok(());
         }
         let file = self.dir().join(ACCOUNTS_FILE);

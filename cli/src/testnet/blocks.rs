@@ -3,7 +3,7 @@
 //! The answer comes from the files, so it is the same for a running node, a stopped one and a saved
 //! copy. A block in a log counts only if it can be read and its checksum is right.
 
-use super::{Member, Testnet};
+use super::{LocalNode, Testnet};
 use crate::failure::{Exit, Failure, Result};
 use ledger::{
     block::{CommittedBlock, Header},
@@ -93,14 +93,14 @@ pub enum Loss {
 /// # Errors
 /// `still_needed` if the nodes with these names have a block that no other node can serve.
 pub fn refuse_loss(testnet: &Testnet, names: &[String], loss: Loss) -> Result {
-    let members = testnet.members()?;
-    let newest = members.iter().filter_map(|member| last_block(&member.dir));
+    let nodes = testnet.nodes()?;
+    let newest = nodes.iter().filter_map(|node| last_block(&node.dir));
     let chain = Height(1)..=newest.map(|last| last.height).max().unwrap_or_default();
-    let (leaving, staying): (Vec<Member>, Vec<Member>) =
-        (members.into_iter()).partition(|member| names.contains(&member.name));
+    let (leaving, staying): (Vec<LocalNode>, Vec<LocalNode>) =
+        (nodes.into_iter()).partition(|node| names.contains(&node.name));
     let mut lost = Heights::new();
-    for member in &leaving {
-        let held = HeldBlocks::of(&member.dir);
+    for node in &leaving {
+        let held = HeldBlocks::of(&node.dir);
         let mut own = held.logged;
         if loss == Loss::Folder {
             lost.extend(held.past);
@@ -108,13 +108,13 @@ pub fn refuse_loss(testnet: &Testnet, names: &[String], loss: Loss) -> Result {
             own.extend(within(&held.set_aside, std::slice::from_ref(&chain)));
             own.extend(held.is_partly_unknown.then(|| chain.clone()));
         }
-        lost.extend(without(&own, &expired(member, *chain.end())));
+        lost.extend(without(&own, &expired(node, *chain.end())));
     }
     lost = merged(lost);
     let deadline = Instant::now() + CATCH_UP_TIMEOUT;
     while !lost.is_empty() {
-        for member in &staying {
-            let held = HeldBlocks::of(&member.dir);
+        for node in &staying {
+            let held = HeldBlocks::of(&node.dir);
             lost = without(&lost, &[held.logged, held.past].concat());
             if lost.is_empty() {
                 return Ok(());
@@ -129,8 +129,8 @@ pub fn refuse_loss(testnet: &Testnet, names: &[String], loss: Loss) -> Result {
 }
 
 /// The blocks that `ledger.keep_blocks` has given up. They only wait for their segment's deletion.
-fn expired(member: &Member, newest: Height) -> Heights {
-    let config = member.dir.config().ok();
+fn expired(node: &LocalNode, newest: Height) -> Heights {
+    let config = node.dir.config().ok();
     let kept = config.and_then(|config| config.ledger.keep_blocks);
     Vec::from_iter(kept.map(|kept| Height(1)..=Height(newest.0.saturating_sub(kept))))
 }

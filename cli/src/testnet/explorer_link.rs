@@ -3,7 +3,9 @@
 //! The link's token can only read, and is listed and removed like any other. Nodes store only its
 //! hash, so a private file keeps the token itself, and each command prints the same link.
 
-use super::{Member, Testnet, launch::explorer_address, lock::lock_testnet, tokens::shared_tokens};
+use super::{
+    LocalNode, Testnet, launch::explorer_address, lock::lock_testnet, tokens::shared_tokens,
+};
 use crate::failure::Result;
 use client::Client;
 use node::config::{StoredToken, TokenScope, hash_token, read_text, read_tokens, write_key_text};
@@ -44,11 +46,11 @@ impl ExplorerLink {
     /// The argument for the program that opens a browser. All users can see a process's arguments,
     /// so a link with a token is opened through a private page that redirects to it.
     pub fn for_browser(&self, testnet: &Testnet) -> Result<std::ffi::OsString> {
-        let members = testnet.members()?;
-        let Some(member) = members.first().filter(|_| self.has_token) else {
+        let nodes = testnet.nodes()?;
+        let Some(node) = nodes.first().filter(|_| self.has_token) else {
             return Ok(self.address.clone().into());
         };
-        let (path, address) = (member.dir.path().join(REDIRECT_FILE), &self.address);
+        let (path, address) = (node.dir.path().join(REDIRECT_FILE), &self.address);
         let page = format!("<!doctype html><meta http-equiv=refresh content=\"0;url={address}\">");
         write_key_text(&path, &page, true)?;
         Ok(std::path::absolute(&path).unwrap_or(path).into())
@@ -57,17 +59,17 @@ impl ExplorerLink {
 
 /// The token that all nodes still accept, or else a new one. A removed token never comes back.
 fn link_token(testnet: &Testnet) -> Result<String> {
-    if let Some(token) = kept_link_token(&testnet.members()?)? {
+    if let Some(token) = kept_link_token(&testnet.nodes()?)? {
         return Ok(token);
     }
     let _lock = lock_testnet(testnet)?;
-    let members = testnet.members()?;
+    let nodes = testnet.nodes()?;
     // Another command may have been faster.
-    if let Some(token) = kept_link_token(&members)? {
+    if let Some(token) = kept_link_token(&nodes)? {
         return Ok(token);
     }
     let (token, stored) = StoredToken::new(LINK_TOKEN_NAME, TokenScope::Read);
-    for Member { dir, .. } in &members {
+    for LocalNode { dir, .. } in &nodes {
         let mut tokens = read_tokens(&dir.tokens_file())?;
         tokens.retain(|other| other.name != LINK_TOKEN_NAME);
         tokens.push(stored.clone());
@@ -77,11 +79,11 @@ fn link_token(testnet: &Testnet) -> Result<String> {
     Ok(token)
 }
 
-fn kept_link_token(members: &[Member]) -> Result<Option<String>> {
-    let shared = shared_tokens(members)?;
-    let files = members
+fn kept_link_token(nodes: &[LocalNode]) -> Result<Option<String>> {
+    let shared = shared_tokens(nodes)?;
+    let files = nodes
         .iter()
-        .map(|member| member.dir.path().join(LINK_TOKEN_FILE));
+        .map(|node| node.dir.path().join(LINK_TOKEN_FILE));
     let mut kept = files
         .flat_map(|file| read_text(&file))
         .map(|text| text.trim().to_owned());

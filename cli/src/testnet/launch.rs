@@ -1,6 +1,6 @@
 //! Starts nodes, one or all together.
 
-use super::{Member, Testnet, create, lock, network_config, ports, process, saved, twin};
+use super::{LocalNode, Testnet, create, lock, network_config, ports, process, saved, twin};
 use crate::{failure::Result, output::Output, thread_limit};
 use node::versions;
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
@@ -36,23 +36,23 @@ const PORT_ATTEMPTS_MAX: u32 = 5;
 pub fn start(
     out: Output,
     testnet: &Testnet,
-    members: &[Member],
+    nodes: &[LocalNode],
     launcher_lock: Option<&Path>,
     is_interrupted: &dyn Fn() -> bool,
 ) -> Result<Children> {
     saved::refuse_unfinished_load(testnet)?;
-    process::wait_for_killed(members);
-    if let Some(first) = members.first() {
-        thread_limit::check_nodes(members.len(), process::pool_threads(first))?;
+    process::wait_for_killed(nodes);
+    if let Some(first) = nodes.first() {
+        thread_limit::check_nodes(nodes.len(), process::pool_threads(first))?;
     }
     let mut attempts = 1;
     loop {
-        match start_once(out, testnet, members, launcher_lock, is_interrupted) {
+        match start_once(out, testnet, nodes, launcher_lock, is_interrupted) {
             Err(failure) if failure.code == "node_ended" && attempts < PORT_ATTEMPTS_MAX => {
                 // Two testnets that collide may both have given up the port by now.
                 let mut taken = failure.message.contains("already in use");
-                for member in members {
-                    taken |= !network_config::has_free_ports(member)?;
+                for node in nodes {
+                    taken |= !network_config::has_free_ports(node)?;
                 }
                 if !taken {
                     return Err(failure);
@@ -65,34 +65,34 @@ pub fn start(
 }
 
 /// Starts nodes while the launcher may run in another terminal.
-pub fn start_again(out: Output, testnet: &Testnet, members: &[Member]) -> Result {
+pub fn start_again(out: Output, testnet: &Testnet, nodes: &[LocalNode]) -> Result {
     // `None` unless a launcher runs in the foreground.
     let launcher_lock = lock::holder(testnet)?.map(|_| testnet.lock_file());
-    start(out, testnet, members, launcher_lock.as_deref(), &|| false).map(drop)
+    start(out, testnet, nodes, launcher_lock.as_deref(), &|| false).map(drop)
 }
 
 /// Like [`start_again`], for a node whose files have not been checked.
-pub fn start_one(out: Output, testnet: &Testnet, member: &Member) -> Result {
-    let members = std::slice::from_ref(member);
-    check_versions(members)?;
-    restore_missing_files(out, testnet, members)?;
-    start_again(out, testnet, members)
+pub fn start_one(out: Output, testnet: &Testnet, node: &LocalNode) -> Result {
+    let nodes = std::slice::from_ref(node);
+    check_versions(nodes)?;
+    restore_missing_files(out, testnet, nodes)?;
+    start_again(out, testnet, nodes)
 }
 
 /// Fails if a newer program wrote the data of one of these nodes, or a restore has replaced it.
 /// Each node checks this itself, but by then the launcher and the other nodes have changed files.
-pub fn check_versions(members: &[Member]) -> Result {
-    members.iter().try_for_each(|m| replaced::refuse(&m.dir))?;
-    let check = |member: &Member| versions::check_files(&member.dir).map(drop);
-    Ok(members.par_iter().try_for_each(check)?)
+pub fn check_versions(nodes: &[LocalNode]) -> Result {
+    nodes.iter().try_for_each(|m| replaced::refuse(&m.dir))?;
+    let check = |node: &LocalNode| versions::check_files(&node.dir).map(drop);
+    Ok(nodes.par_iter().try_for_each(check)?)
 }
 
 /// Recreates missing files of nodes that have only their key left, and tells the user.
-pub fn restore_missing_files(out: Output, testnet: &Testnet, members: &[Member]) -> Result {
-    for member in members {
-        let created = create::restore_missing_files(testnet, member)?;
+pub fn restore_missing_files(out: Output, testnet: &Testnet, nodes: &[LocalNode]) -> Result {
+    for node in nodes {
+        let created = create::restore_missing_files(testnet, node)?;
         if !created.is_empty() {
-            let (name, created) = (&member.name, created.join(" and "));
+            let (name, created) = (&node.name, created.join(" and "));
             out.note(&format!(
                 "{name} had only its key left; recreated {created}"
             ));
@@ -104,30 +104,30 @@ pub fn restore_missing_files(out: Output, testnet: &Testnet, members: &[Member])
 fn start_once(
     out: Output,
     testnet: &Testnet,
-    members: &[Member],
+    nodes: &[LocalNode],
     launcher_lock: Option<&Path>,
     is_interrupted: &dyn Fn() -> bool,
 ) -> Result<Children> {
     let _lock = ports::lock_port_selection(OTHER_LAUNCHERS_TIMEOUT);
     // Otherwise the ports of a running node would be changed.
-    members.iter().try_for_each(process::check_stopped)?;
-    assign_ports(out, testnet, members)?;
-    saved::spread_mark(testnet.genesis()?.chain_id(), &testnet.members()?)?;
+    nodes.iter().try_for_each(process::check_stopped)?;
+    assign_ports(out, testnet, nodes)?;
+    saved::spread_mark(testnet.genesis()?.chain_id(), &testnet.nodes()?)?;
     let mut children = Vec::new();
     let mut start_all = || -> Result {
-        for member in members {
-            children.push(process::spawn(member, launcher_lock)?);
+        for node in nodes {
+            children.push(process::spawn(node, launcher_lock)?);
         }
-        let mut pairs = members.iter().zip(&mut children);
-        pairs.try_for_each(|(member, child)| process::wait_started(member, child, is_interrupted))
+        let mut pairs = nodes.iter().zip(&mut children);
+        pairs.try_for_each(|(node, child)| process::wait_started(node, child, is_interrupted))
     };
     let Err(failure) = start_all() else {
         return Ok(Children(children));
     };
     // A node that another command started meanwhile keeps running.
     let is_child = |pid: u32| children.iter().any(|child| child.id() == pid);
-    let mut own = members.to_vec();
-    own.retain(|member| member.dir.process().is_some_and(|p| is_child(p.pid)));
+    let mut own = nodes.to_vec();
+    own.retain(|node| node.dir.process().is_some_and(|p| is_child(p.pid)));
     process::stop_all(&own, &|| false);
     // Kills the processes that had not locked their folders yet.
     for child in &mut children {
@@ -138,7 +138,7 @@ fn start_once(
 }
 
 /// Makes sure that the nodes to start have free ports, and updates the peer lists of all nodes.
-fn assign_ports(out: Output, testnet: &Testnet, members: &[Member]) -> Result {
+fn assign_ports(out: Output, testnet: &Testnet, nodes: &[LocalNode]) -> Result {
     if let Some(note) = twin::find(testnet)? {
         network_config::move_to_free_ports(testnet)?;
         out.note(&note);
@@ -148,10 +148,9 @@ fn assign_ports(out: Output, testnet: &Testnet, members: &[Member]) -> Result {
         std::thread::sleep(OWN_PORTS_POLL);
         Instant::now() < deadline
     };
-    for member in members {
-        if let Some(ports) = network_config::ensure_free_ports(testnet, member, &mut keep_waiting)?
-        {
-            let (name, p2p, http) = (&member.name, ports.p2p, ports.http);
+    for node in nodes {
+        if let Some(ports) = network_config::ensure_free_ports(testnet, node, &mut keep_waiting)? {
+            let (name, p2p, http) = (&node.name, ports.p2p, ports.http);
             out.note(&format!(
                 "{name} moves to ports {p2p} (peers) and {http} (HTTP), because its configured ports are in use"
             ));
@@ -172,7 +171,7 @@ fn assign_ports(out: Output, testnet: &Testnet, members: &[Member]) -> Result {
 /// If the testnet has no genesis.
 pub fn explorer_address(testnet: &Testnet) -> Result<Option<String>> {
     let chain = testnet.genesis()?.chain_id();
-    let members = testnet.members()?;
-    let running = members.iter().find_map(|member| member.dir.running());
+    let nodes = testnet.nodes()?;
+    let running = nodes.iter().find_map(|member| member.dir.running());
     Ok(running.map(|node| format!("{}/#chain={chain}", node.http)))
 }

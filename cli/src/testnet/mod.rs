@@ -91,7 +91,7 @@ pub struct Testnet {
 }
 
 #[derive(Clone, Debug)]
-pub struct Member {
+pub struct LocalNode {
     /// The name of the node and of its folder.
     pub name: String,
     pub dir: NodeDir,
@@ -191,19 +191,19 @@ impl Testnet {
     ///
     /// # Errors
     /// If the folder cannot be read.
-    pub fn members(&self) -> Result<Vec<Member>> {
-        let mut members = Vec::new();
+    pub fn nodes(&self) -> Result<Vec<LocalNode>> {
+        let mut nodes = Vec::new();
         for (name, path) in self.entries()? {
             if is_node(&path) {
                 let dir = NodeDir::new(path);
-                members.push(Member { name, dir });
+                nodes.push(LocalNode { name, dir });
             }
         }
         let mut first = self.first_validators().unwrap_or_default();
         let removed = self.removed_nodes();
         first.retain(|name| !removed.contains_key(name));
-        members.sort_by_key(|m| sort_key(&m.name, &first));
-        Ok(members)
+        nodes.sort_by_key(|m| sort_key(&m.name, &first));
+        Ok(nodes)
     }
 
     /// The names of the removed nodes, with their peer ports. Running nodes still dial these.
@@ -227,17 +227,17 @@ impl Testnet {
     }
 
     /// The nodes that are not validators of the genesis.
-    pub fn followers(&self) -> Result<Vec<Member>> {
+    pub fn followers(&self) -> Result<Vec<LocalNode>> {
         let validators = self.genesis()?.validators;
-        let mut members = self.members()?;
-        members.retain(|member| validators.iter().all(|one| one.name != member.name));
-        Ok(members)
+        let mut nodes = self.nodes()?;
+        nodes.retain(|node| validators.iter().all(|one| one.name != node.name));
+        Ok(nodes)
     }
 
-    pub fn member(&self, name: &str) -> Result<Member> {
-        let members = self.members()?;
-        let names: Vec<String> = members.iter().map(|m| m.name.clone()).collect();
-        members.into_iter().find(|m| m.name == name).ok_or_else(|| {
+    pub fn node(&self, name: &str) -> Result<LocalNode> {
+        let nodes = self.nodes()?;
+        let names: Vec<String> = nodes.iter().map(|m| m.name.clone()).collect();
+        nodes.into_iter().find(|m| m.name == name).ok_or_else(|| {
             let message = format!("no node named {name:?} in {}", self.dir.display());
             Failure::not_found(message).help(format!("available nodes: {}", names.join(", ")))
         })
@@ -364,7 +364,7 @@ fn is_reserved(name: &str) -> bool {
     OWN_FOLDERS.contains(&&*name) || OWN_FILES.contains(&&*name)
 }
 
-/// See [`Testnet::members`]. A sentry has the place of its validator among the sentries.
+/// See [`Testnet::nodes`]. A sentry has the place of its validator among the sentries.
 fn sort_key(name: &str, first_validators: &[String]) -> (bool, bool, String, u64, String) {
     let guarded = name.strip_suffix(layout::SENTRY_SUFFIX);
     let name = guarded.unwrap_or(name);
@@ -415,14 +415,14 @@ mod tests {
                 .unwrap();
         }
         let names: Vec<String> = testnet
-            .members()
+            .nodes()
             .unwrap()
             .into_iter()
             .map(|m| m.name)
             .collect();
         assert_eq!(names, ["node2", "node10"]);
         assert_eq!(testnet.foreign_entries().unwrap(), ["other"]);
-        assert_eq!(testnet.member("node3").unwrap_err().exit, Exit::Refused);
+        assert_eq!(testnet.node("node3").unwrap_err().exit, Exit::Refused);
         assert_eq!(
             Testnet::open(folder.path()).unwrap_err().code,
             "not_a_testnet"

@@ -1,7 +1,7 @@
 //! The network part of the nodes' configurations: their ports and peers.
 
 use super::{
-    Member, Testnet,
+    LocalNode, Testnet,
     layout::Layout,
     ports::{self, Ports},
 };
@@ -39,49 +39,49 @@ pub fn configured_ports(config: &Config) -> Option<Ports> {
 }
 
 /// The nodes that have a configuration. A node that lost it gets a new one when it starts.
-pub(super) fn configured_members(testnet: &Testnet) -> Result<Vec<Member>> {
-    let mut members = testnet.members()?;
-    members.retain(|member| member.dir.config_file().exists());
-    Ok(members)
+pub(super) fn configured_nodes(testnet: &Testnet) -> Result<Vec<LocalNode>> {
+    let mut nodes = testnet.nodes()?;
+    nodes.retain(|node| node.dir.config_file().exists());
+    Ok(nodes)
 }
 
 /// All ports in the configurations of the testnet's nodes, and the peer ports of removed ones.
 pub fn reserved_ports(testnet: &Testnet) -> Result<BTreeSet<u16>> {
     let mut ports = BTreeSet::from_iter(testnet.removed_nodes().into_values().flatten());
-    for member in configured_members(testnet)? {
-        if let Some(pair) = configured_ports(&member.dir.config()?) {
+    for node in configured_nodes(testnet)? {
+        if let Some(pair) = configured_ports(&node.dir.config()?) {
             ports.extend([pair.p2p, pair.http]);
         }
     }
     Ok(ports)
 }
 
-pub fn set_ports(member: &Member, ports: Ports) -> Result {
-    let mut config = member.dir.config()?;
+pub fn set_ports(node: &LocalNode, ports: Ports) -> Result {
+    let mut config = node.dir.config()?;
     config.p2p.listen = vec![format!("/ip4/127.0.0.1/tcp/{}", ports.p2p)];
     config.http.address = SocketAddr::from((Ipv4Addr::LOCALHOST, ports.http));
-    Ok(member.dir.write_config(&config)?)
+    Ok(node.dir.write_config(&config)?)
 }
 
 /// Lets web pages of these origins use the nodes, besides those that are allowed already.
-pub fn allow_origins(members: &[Member], origins: &[String]) -> Result {
+pub fn allow_origins(nodes: &[LocalNode], origins: &[String]) -> Result {
     if origins.is_empty() {
         return Ok(());
     }
-    for member in members {
-        let mut config = member.dir.config()?;
+    for node in nodes {
+        let mut config = node.dir.config()?;
         let allowed = &mut config.http.allow_origins;
         let new = origins.iter().filter(|origin| !allowed.contains(origin));
         let new: Vec<String> = new.cloned().collect();
         allowed.extend(new);
-        member.dir.write_config(&config)?;
+        node.dir.write_config(&config)?;
     }
     Ok(())
 }
 
 /// Tells each node where the APIs of all nodes are, so that its page can ask them.
-fn write_nodes(configs: &[(Member, Config)]) -> Result {
-    let node = |(member, config): &(Member, Config)| {
+fn write_nodes(configs: &[(LocalNode, Config)]) -> Result {
+    let node = |(member, config): &(LocalNode, Config)| {
         let http = configured_ports(config)?.http;
         Some(NetworkNode {
             name: member.name.clone(),
@@ -106,21 +106,18 @@ pub fn update_peers(testnet: &Testnet) -> Result<Vec<String>> {
     let mut outdated = Vec::new();
     let mut known = BTreeMap::new();
     let mut configs = Vec::new();
-    for member in configured_members(testnet)? {
-        let config = member.dir.config()?;
-        let key = member.dir.key()?.public_key();
+    for node in configured_nodes(testnet)? {
+        let config = node.dir.config()?;
+        let key = node.dir.key()?.public_key();
         if let Some(ports) = configured_ports(&config) {
-            known.insert(
-                member.name.clone(),
-                (peer_id(&key), address(ports.p2p, &key)),
-            );
+            known.insert(node.name.clone(), (peer_id(&key), address(ports.p2p, &key)));
         }
-        configs.push((member, config));
+        configs.push((node, config));
     }
     let former = former_nodes(testnet)?;
     let former = Vec::from_iter(former.values().map(peer_id));
     write_nodes(&configs)?;
-    for (member, mut config) in configs {
+    for (node, mut config) in configs {
         let ids = known.values().map(|(id, _)| id).chain(&former);
         let is_in_testnet = |peer: &String| ids.clone().any(|id| peer.ends_with(id.as_str()));
         let mut peers: Vec<String> = config
@@ -132,19 +129,19 @@ pub fn update_peers(testnet: &Testnet) -> Result<Vec<String>> {
             .collect();
         let others = known
             .iter()
-            .filter(|(name, _)| layout.dials(&member.name, name));
+            .filter(|(name, _)| layout.dials(&node.name, name));
         peers.extend(others.clone().map(|(_, (_, address))| address.clone()));
-        let mut one_way = others.filter(|(name, _)| !layout.dials(name, &member.name));
+        let mut one_way = others.filter(|(name, _)| !layout.dials(name, &node.name));
         let has_moved = |id: &str, address: &String| {
             let mut before = config.p2p.peers.iter();
             before.any(|old| old.ends_with(id) && old != address)
         };
-        if one_way.any(|(_, (id, address))| has_moved(id, address)) && member.dir.is_running() {
-            outdated.push(member.name.clone());
+        if one_way.any(|(_, (id, address))| has_moved(id, address)) && node.dir.is_running() {
+            outdated.push(node.name.clone());
         }
         if peers != config.p2p.peers {
             config.p2p.peers = peers;
-            member.dir.write_config(&config)?;
+            node.dir.write_config(&config)?;
         }
     }
     Ok(outdated)
@@ -152,24 +149,24 @@ pub fn update_peers(testnet: &Testnet) -> Result<Vec<String>> {
 
 /// The nodes that the others still list although their folders are gone, with their keys.
 pub fn former_nodes(testnet: &Testnet) -> Result<BTreeMap<String, PublicKey>> {
-    let members = testnet.members()?;
-    let listed = members
+    let nodes = testnet.nodes()?;
+    let listed = nodes
         .iter()
         .flat_map(|member| read_testnet_nodes(&member.dir.testnet_file()));
-    let gone = listed.filter(|node| members.iter().all(|member| member.name != node.name));
+    let gone = listed.filter(|node| nodes.iter().all(|member| member.name != node.name));
     Ok(gone
         .filter_map(|node| Some((node.name, node.public_key?)))
         .collect())
 }
 
 /// A peer that is none of these nodes, with the name of the node that dials it.
-pub(super) fn outside_peer(members: &[Member]) -> Result<Option<(String, String)>> {
-    let id = |member: &Member| Ok(peer_id(&member.dir.key()?.public_key()));
-    let ids = members.iter().map(id).collect::<Result<Vec<String>>>()?;
-    for member in members {
-        let mut peers = member.dir.config()?.p2p.peers.into_iter();
+pub(super) fn outside_peer(nodes: &[LocalNode]) -> Result<Option<(String, String)>> {
+    let id = |node: &LocalNode| Ok(peer_id(&node.dir.key()?.public_key()));
+    let ids = nodes.iter().map(id).collect::<Result<Vec<String>>>()?;
+    for node in nodes {
+        let mut peers = node.dir.config()?.p2p.peers.into_iter();
         if let Some(peer) = peers.find(|peer| !ids.iter().any(|id| peer.ends_with(id))) {
-            return Ok(Some((member.name.clone(), peer)));
+            return Ok(Some((node.name.clone(), peer)));
         }
     }
     Ok(None)
@@ -177,25 +174,25 @@ pub(super) fn outside_peer(members: &[Member]) -> Result<Option<(String, String)
 
 /// Gives all nodes ports that none of them has.
 pub(super) fn move_to_free_ports(testnet: &Testnet) -> Result {
-    let members = configured_members(testnet)?;
+    let members = configured_nodes(testnet)?;
     let pairs = ports::choose(members.len(), &reserved_ports(testnet)?)?;
     let mut moves = members.iter().zip(pairs);
     moves.try_for_each(|(member, pair)| set_ports(member, pair))
 }
 
-pub fn has_free_ports(member: &Member) -> Result<bool> {
-    Ok(configured_ports(&member.dir.config()?).is_some_and(Ports::are_free))
+pub fn has_free_ports(node: &LocalNode) -> Result<bool> {
+    Ok(configured_ports(&node.dir.config()?).is_some_and(Ports::are_free))
 }
 
 /// Makes sure that a node that is about to start has free ports. Its configured ports may still be in use by its own killed process. So
 /// this function waits for them while `keep_waiting` returns true, and then chooses others. Returns the new ports, if any.
 pub fn ensure_free_ports(
     testnet: &Testnet,
-    member: &Member,
+    node: &LocalNode,
     keep_waiting: &mut dyn FnMut() -> bool,
 ) -> Result<Option<Ports>> {
-    while configured_ports(&member.dir.config()?).is_some() {
-        if has_free_ports(member)? {
+    while configured_ports(&node.dir.config()?).is_some() {
+        if has_free_ports(node)? {
             return Ok(None);
         }
         if !keep_waiting() {
@@ -205,7 +202,7 @@ pub fn ensure_free_ports(
     let pair = ports::choose(1, &reserved_ports(testnet)?)?;
     let pair = pair.first().copied();
     let pair = pair.ok_or_else(|| Failure::failed("no_free_ports", "no free pair of ports"))?;
-    set_ports(member, pair)?;
+    set_ports(node, pair)?;
     Ok(Some(pair))
 }
 
@@ -213,12 +210,12 @@ pub fn ensure_free_ports(
 ///
 /// # Errors
 /// `port_taken` if one of the ports is in use. Nothing is changed then.
-pub fn move_to_ports(members: &[Member], base: u16) -> Result<bool> {
-    let pairs = ports::from_base(members.len(), base)?;
+pub fn move_to_ports(nodes: &[LocalNode], base: u16) -> Result<bool> {
+    let pairs = ports::from_base(nodes.len(), base)?;
     let mut moved = false;
-    for (member, pair) in members.iter().zip(pairs) {
-        if configured_ports(&member.dir.config()?) != Some(pair) {
-            set_ports(member, pair)?;
+    for (node, pair) in nodes.iter().zip(pairs) {
+        if configured_ports(&node.dir.config()?) != Some(pair) {
+            set_ports(node, pair)?;
             moved = true;
         }
     }
@@ -244,11 +241,11 @@ mod tests {
         let dir = testnet.node_dir("node0");
         std::fs::create_dir(dir.path()).unwrap();
         dir.write_config(&Config::named("node0")).unwrap();
-        let members = testnet.members().unwrap();
+        let nodes = testnet.nodes().unwrap();
         let base = ports::choose(1, &BTreeSet::new()).unwrap()[0].p2p;
-        assert!(move_to_ports(&members, base).unwrap());
+        assert!(move_to_ports(&nodes, base).unwrap());
         assert!(
-            !move_to_ports(&members, base).unwrap(),
+            !move_to_ports(&nodes, base).unwrap(),
             "the ports are unchanged"
         );
         let moved = configured_ports(&dir.config().unwrap()).unwrap();
@@ -263,19 +260,19 @@ mod tests {
         let dir = testnet.node_dir("node0");
         std::fs::create_dir(dir.path()).unwrap();
         dir.write_config(&Config::named("node0")).unwrap();
-        let member = testnet.members().unwrap().remove(0);
+        let node = testnet.nodes().unwrap().remove(0);
         let holder = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let http = holder.local_addr().unwrap().port();
         let own = Ports {
             p2p: ports::choose(1, &BTreeSet::new()).unwrap()[0].p2p,
             http,
         };
-        set_ports(&member, own).unwrap();
+        set_ports(&node, own).unwrap();
         let mut holder = Some(holder);
-        let moved = ensure_free_ports(&testnet, &member, &mut || holder.take().is_some());
+        let moved = ensure_free_ports(&testnet, &node, &mut || holder.take().is_some());
         assert_eq!(moved.unwrap(), None);
         let _other = std::net::TcpListener::bind(("127.0.0.1", http)).unwrap();
-        let moved = ensure_free_ports(&testnet, &member, &mut || false).unwrap();
+        let moved = ensure_free_ports(&testnet, &node, &mut || false).unwrap();
         assert!(moved.is_some_and(|pair| pair.http != http), "{moved:?}");
     }
 

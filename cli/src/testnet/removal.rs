@@ -14,9 +14,9 @@ fn record_removal(testnet: &Testnet, name: &str) -> Result {
     };
     let id = key.as_ref().map(network_config::peer_id);
     let configs = testnet
-        .members()?
+        .nodes()?
         .into_iter()
-        .flat_map(|member| member.dir.config());
+        .flat_map(|node| node.dir.config());
     let mut peers = configs.flat_map(|config| config.p2p.peers);
     let address = id.and_then(|id| peers.find(|peer| peer.ends_with(&id)));
     let mut removed = testnet.removed_nodes();
@@ -35,7 +35,7 @@ pub fn delete_nodes(testnet: &Testnet, names: &[String]) -> Result {
         layout.forget(name);
     }
     layout.save(testnet)?;
-    let remaining = testnet.members()?.len();
+    let remaining = testnet.nodes()?.len();
     faults.retain_mut(|fault| still_applies(fault, names, remaining));
     write_faults(testnet.dir(), &faults)?;
     network_config::update_peers(testnet).map(drop)

@@ -4,7 +4,7 @@
 //! dials, each key would sign twice in one network. So a testnet that finds a twin on the ports of
 //! any stopped node moves all its nodes away, also those whose ports are free.
 
-use super::{Member, Testnet, network_config, ports};
+use super::{LocalNode, Testnet, network_config, ports};
 use crate::failure::{Failure, Result};
 use client::Client;
 use ledger::hash::ChainId;
@@ -31,9 +31,9 @@ enum Occupant {
 /// `copy_running` if other ports would not keep the two apart.
 pub fn find(testnet: &Testnet) -> Result<Option<String>> {
     let chain = testnet.genesis()?.chain_id();
-    let members = network_config::configured_members(testnet)?;
-    let (running, stopped): (Vec<&Member>, Vec<&Member>) =
-        members.iter().partition(|m| m.dir.process().is_some());
+    let nodes = network_config::configured_nodes(testnet)?;
+    let (running, stopped): (Vec<&LocalNode>, Vec<&LocalNode>) =
+        nodes.iter().partition(|m| m.dir.process().is_some());
     let found = stopped.par_iter().filter_map(|m| occupant(m, chain)).max();
     let dir = testnet.dir().display();
     let port = match found {
@@ -51,11 +51,11 @@ pub fn find(testnet: &Testnet) -> Result<Option<String>> {
         let message = format!("{twin}, and {why}: a key could sign twice in one network");
         Err(Failure::failed("copy_running", message).help(help))
     };
-    if let Some(member) = running.first() {
+    if let Some(node) = running.first() {
         let help = "stop that node, or run `tintype testnet down` and start all nodes here again";
-        return refuse(format!("{} connects to it", member.name), help);
+        return refuse(format!("{} connects to it", node.name), help);
     }
-    if let Some((name, peer)) = network_config::outside_peer(&members)? {
+    if let Some((name, peer)) = network_config::outside_peer(&nodes)? {
         let help = "stop the other testnet, or remove this peer from tintype.toml";
         return refuse(format!("{name} could reach it through {peer}"), help);
     }
@@ -65,15 +65,15 @@ pub fn find(testnet: &Testnet) -> Result<Option<String>> {
     )))
 }
 
-fn occupant(member: &Member, chain: ChainId) -> Option<Occupant> {
-    let pair = network_config::configured_ports(&member.dir.config().ok()?)?;
+fn occupant(node: &LocalNode, chain: ChainId) -> Option<Occupant> {
+    let pair = network_config::configured_ports(&node.dir.config().ok()?)?;
     let port = pair.http;
     if ports::is_free(port) || ports::is_free(pair.p2p) {
         return None;
     }
-    let mut client = Client::new(&member.name, &format!("http://127.0.0.1:{port}"));
+    let mut client = Client::new(&node.name, &format!("http://127.0.0.1:{port}"));
     // A private twin accepts its own key. The API token must not go to an unknown process.
-    if let Ok(key) = member.dir.key() {
+    if let Ok(key) = node.dir.key() {
         let receiver = key.public_key();
         client = client.with_node_key(key, chain, receiver);
     }
@@ -82,5 +82,5 @@ fn occupant(member: &Member, chain: ChainId) -> Option<Occupant> {
         Err(_) => Some(Occupant::Silent { port }),
     };
     // Another command may have started the node meanwhile.
-    occupant.filter(|_| member.dir.process().is_none())
+    occupant.filter(|_| node.dir.process().is_none())
 }

@@ -90,8 +90,8 @@ impl Testnet {
 
     /// All nodes that have a folder, ordered by name.
     pub fn nodes(&self) -> Result<Vec<Node>> {
-        let members = testnet::Testnet::at(self.dir()).members()?;
-        members.iter().map(read).collect()
+        let nodes = testnet::Testnet::at(self.dir()).nodes()?;
+        nodes.iter().map(read).collect()
     }
 
     pub fn node(&self, name: &str) -> Result<Node> {
@@ -173,15 +173,15 @@ impl Node {
     }
 }
 
-fn read(member: &testnet::Member) -> Result<Node> {
-    let config = member.dir.config()?;
+fn read(node: &testnet::LocalNode) -> Result<Node> {
+    let config = node.dir.config()?;
     let http = config.http.address;
     let listen = config.p2p.listen.first().context("it listens nowhere")?;
     Ok(Node {
-        name: member.name.clone(),
-        key: member.dir.key()?,
-        dir: member.dir.clone(),
-        client: Client::new(member.name.clone(), &format!("http://{http}")),
+        name: node.name.clone(),
+        key: node.dir.key()?,
+        dir: node.dir.clone(),
+        client: Client::new(node.name.clone(), &format!("http://{http}")),
         http_port: http.port(),
         p2p_port: testnet::network_config::tcp_port(listen).context("it has no port")?,
     })

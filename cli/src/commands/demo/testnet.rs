@@ -36,7 +36,7 @@ impl DemoTestnet {
             ..create::Plan::default()
         };
         create::ensure(&testnet, &plan)?;
-        let members = testnet.members()?;
+        let members = testnet.nodes()?;
         let children = launch::start(out, &testnet, &members, Some(&testnet.lock_file()), &|| {
             false
         })?;
@@ -60,14 +60,14 @@ impl DemoTestnet {
 
     /// A node that starts again can have other ports than before.
     fn update_nodes(&self) -> Result {
-        let members = self.testnet.members()?;
-        let running = members.iter().filter_map(running_client).collect();
+        let nodes = self.testnet.nodes()?;
+        let running = nodes.iter().filter_map(running_client).collect();
         *self.nodes.lock().unwrap_or_else(PoisonError::into_inner) = running;
         Ok(())
     }
 
     pub fn kill(&self, name: &str) -> Result {
-        process::kill(&self.testnet.member(name)?)?;
+        process::kill(&self.testnet.node(name)?)?;
         let mut children = self.children.lock().unwrap_or_else(PoisonError::into_inner);
         children.reap();
         drop(children);
@@ -75,23 +75,23 @@ impl DemoTestnet {
     }
 
     pub fn restart(&self, name: &str) -> Result {
-        launch::start_one(self.out, &self.testnet, &self.testnet.member(name)?)?;
+        launch::start_one(self.out, &self.testnet, &self.testnet.node(name)?)?;
         self.update_nodes()
     }
 
     /// Adds a node, and waits until it follows the chain. Returns its name.
     pub fn add(&self) -> Result<String> {
-        let member = create::add_node(&self.testnet, None, Sync::default(), Default::default())?;
-        launch::start_one(self.out, &self.testnet, &member)?;
-        wait_until_ready(running_client(&member).as_slice())?;
+        let node = create::add_node(&self.testnet, None, Sync::default(), Default::default())?;
+        launch::start_one(self.out, &self.testnet, &node)?;
+        wait_until_ready(running_client(&node).as_slice())?;
         self.update_nodes()?;
-        Ok(member.name)
+        Ok(node.name)
     }
 }
 
 impl Drop for DemoTestnet {
     fn drop(&mut self) {
-        let members = self.testnet.members().unwrap_or_default();
-        process::stop_all(&members, &|| false);
+        let nodes = self.testnet.nodes().unwrap_or_default();
+        process::stop_all(&nodes, &|| false);
     }
 }

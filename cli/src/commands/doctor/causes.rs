@@ -9,7 +9,7 @@ use crate::{
         view::fault_text,
     },
     testnet::{
-        Member, Testnet,
+        LocalNode, Testnet,
         layout::Layout,
         network_config::{former_nodes, peer_id},
     },
@@ -31,7 +31,7 @@ pub(super) struct Causes {
 
 impl Causes {
     /// A testnet whose nodes are all stopped has none.
-    pub fn find(testnet: &Testnet, members: &[Member], status: &NetworkStatus) -> Result<Self> {
+    pub fn find(testnet: &Testnet, members: &[LocalNode], status: &NetworkStatus) -> Result<Self> {
         let (mut causes, nodes) = (Self::default(), &status.nodes);
         if nodes.iter().all(|node| node.state == State::Stopped) {
             return Ok(causes);

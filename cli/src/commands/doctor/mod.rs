@@ -19,7 +19,7 @@ use crate::{
         view::{fault_text, tolerance_verdict},
     },
     output::table::{table, visible},
-    testnet::{Member, Testnet, blocks::last_block, create::now},
+    testnet::{LocalNode, Testnet, blocks::last_block, create::now},
 };
 use causes::Causes;
 use ledger::{hash::ChainId, protocol::Rules, state::long::is_large};
@@ -62,8 +62,8 @@ impl Check {
         }
     }
 
-    fn of(member: &Member, what: &str, outcome: Finding) -> Self {
-        Self::new(format!("{}: {what}", member.name), outcome)
+    fn of(node: &LocalNode, what: &str, outcome: Finding) -> Self {
+        Self::new(format!("{}: {what}", node.name), outcome)
     }
 }
 
@@ -71,7 +71,7 @@ impl Check {
 /// `unhealthy`, with the results of all checks, if one of them fails. `unchecked` if no certificate
 /// confirms the root of a node that has caught up.
 pub fn run(context: &Context, strict: StrictArgs) -> Result {
-    let members = members(context)?;
+    let nodes = nodes_to_check(context)?;
     let mut checks = vec![
         Check::new("disk", finding(check_disk(&context.dir))),
         clock(),
@@ -79,16 +79,16 @@ pub fn run(context: &Context, strict: StrictArgs) -> Result {
     let chain = context.dir.chain_id();
     checks.push(Check::new("chain", check_chain(&context.dir, &chain)));
     let chain = chain.ok().flatten();
-    checks.extend(upgrade_advice(&members));
-    let folders = Vec::from_iter(members.iter().map(|member| check_folder(member, chain)));
-    let status = survey(&context.dir, chain, &members, &folders);
+    checks.extend(upgrade_advice(&nodes));
+    let folders = Vec::from_iter(nodes.iter().map(|member| check_folder(member, chain)));
+    let status = survey(&context.dir, chain, &nodes, &folders);
     checks.extend(status.comparison.certificate_fault.clone().map(|fault| {
         let help = "run `tintype verify chain`".into();
         Check::new("certificates", Err((fault, help)))
     }));
     let uncertified = strict.check(uncertified_roots(context, &status.nodes));
-    let causes = Causes::find(context.dir.files(), &members, &status)?;
-    for ((member, folder), node) in members.iter().zip(folders).zip(&status.nodes) {
+    let causes = Causes::find(context.dir.files(), &nodes, &status)?;
+    for ((member, folder), node) in nodes.iter().zip(folders).zip(&status.nodes) {
         checks.extend(check_node(member, folder, node, &causes));
     }
     checks.extend(causes.checks);
@@ -122,7 +122,7 @@ pub fn run(context: &Context, strict: StrictArgs) -> Result {
         let mut shown = Vec::from_iter(&checks);
         shown.sort_by_key(|check| (check.ok, check.ok || check.verdict.is_none()));
         let mut rows: Vec<_> = shown.into_iter().map(row).collect();
-        if members.len() > DETAILED_NODES_MAX {
+        if nodes.len() > DETAILED_NODES_MAX {
             rows.retain(|row| row[0] != "ok");
             let passed = format!("{} checks", checks.len() - rows.len());
             rows.push(vec!["ok".into(), passed, "--json lists them".into()]);
@@ -160,13 +160,13 @@ pub fn run(context: &Context, strict: StrictArgs) -> Result {
 fn survey(
     dir: &Home,
     chain: Option<ChainId>,
-    members: &[Member],
+    nodes: &[LocalNode],
     folders: &[FolderChecks],
 ) -> NetworkStatus {
-    let is_own = |member: &Member| *member.dir.path() == **dir;
-    let known = members.iter().map(|member| match is_own(member) {
-        true => KnownNode::Own(member.clone()),
-        false => KnownNode::OfTestnet(member.clone()),
+    let is_own = |node: &LocalNode| *node.dir.path() == **dir;
+    let known = nodes.iter().map(|node| match is_own(node) {
+        true => KnownNode::Own(node.clone()),
+        false => KnownNode::OfTestnet(node.clone()),
     });
     // Other checks report a genesis that cannot be read.
     let certifier = Certifier::of_folder(dir, None).ok().flatten();
@@ -199,18 +199,18 @@ fn uncertified_roots(context: &Context, nodes: &[NodeStatus]) -> Option<Failure>
     })
 }
 
-fn members(context: &Context) -> Result<Vec<Member>> {
+fn nodes_to_check(context: &Context) -> Result<Vec<LocalNode>> {
     let dir = NodeDir::new(&context.dir);
     if dir.config_file().is_file() {
         let name = context.folder_name();
-        return Ok(vec![Member { name, dir }]);
+        return Ok(vec![LocalNode { name, dir }]);
     }
-    if node::config::remotes_file(&context.dir).exists() && context.members()?.is_empty() {
+    if node::config::remotes_file(&context.dir).exists() && context.local_nodes()?.is_empty() {
         let message = format!("{} has only remotes", context.dir.display());
         return Err(Failure::failed("not_a_node", message)
             .help("check them with `tintype status`, or run `tintype doctor` on their hosts"));
     }
-    Testnet::open(&context.dir)?.members()
+    Testnet::open(&context.dir)?.nodes()
 }
 
 fn finding(checked: Checked) -> Finding {
@@ -248,14 +248,14 @@ fn check_chain(dir: &Home, chain: &Result<Option<ChainId>>) -> Finding {
 }
 
 /// Tells a chain whose blocks protocol 10 limits what an upgrade gains. That is no failure.
-fn upgrade_advice(members: &[Member]) -> Option<Check> {
-    let stored = |member: &Member| {
-        let snapshots = Inspector::new(&member.dir.snapshots()).manifests().ok()?;
+fn upgrade_advice(nodes: &[LocalNode]) -> Option<Check> {
+    let stored = |node: &LocalNode| {
+        let snapshots = Inspector::new(&node.dir.snapshots()).manifests().ok()?;
         let newest = snapshots.manifests.last()?;
-        let header = last_block(&member.dir).unwrap_or_else(|| newest.light_block().header);
+        let header = last_block(&node.dir).unwrap_or_else(|| newest.light_block().header);
         Some((header, newest.totals_claimed()))
     };
-    let (header, state) = members
+    let (header, state) = nodes
         .iter()
         .filter_map(stored)
         .max_by_key(|(header, _)| header.height)?;
@@ -273,16 +273,16 @@ fn upgrade_advice(members: &[Member]) -> Option<Check> {
 }
 
 /// `chain` is that of the folder in `--dir`.
-fn check_folder(member: &Member, chain: Option<ChainId>) -> FolderChecks {
-    let mut folder = FolderChecks::all(&member.dir);
+fn check_folder(node: &LocalNode, chain: Option<ChainId>) -> FolderChecks {
+    let mut folder = FolderChecks::all(&node.dir);
     if let Some(chain) = chain {
-        folder.expect_chain(&member.dir, chain);
+        folder.expect_chain(&node.dir, chain);
     }
     folder
 }
 
 fn check_node(
-    member: &Member,
+    member: &LocalNode,
     folder: FolderChecks,
     node: &NodeStatus,
     causes: &Causes,
@@ -317,7 +317,7 @@ fn check_root(name: &str, verdict: &NodeVerdict) -> Check {
 }
 
 /// Each problem of a running node is a failed check.
-fn answer_checks(member: &Member, node: &NodeStatus, causes: &Causes) -> Vec<Check> {
+fn answer_checks(member: &LocalNode, node: &NodeStatus, causes: &Causes) -> Vec<Check> {
     let api = match (&node.failure, node.height) {
         (Some(failure), _) => Err(described(failure.clone())),
         (None, Some(height)) => Ok(format!("height {height}, {} peers", node.peers)),

@@ -6,7 +6,7 @@
 use super::Finding;
 use crate::{
     nodes::running_client,
-    testnet::{Member, network_config::tcp_port},
+    testnet::{LocalNode, network_config::tcp_port},
 };
 use client::api;
 use node::Peer;
@@ -21,10 +21,10 @@ const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 /// Returns each address, without its peer id, and what was found there. The peers that are `missing`
 /// have a check of their own.
 pub(super) fn check_all(
-    member: &Member,
+    node: &LocalNode,
     missing: &BTreeMap<String, String>,
 ) -> Vec<(String, Finding)> {
-    let configured = member.dir.config().map(|config| config.p2p.peers);
+    let configured = node.dir.config().map(|config| config.p2p.peers);
     let mut findings = Vec::new();
     for peer in configured.iter().flatten() {
         // A `/dnsaddr` is a list of peers. The node logs it if it cannot read one.
@@ -36,7 +36,7 @@ pub(super) fn check_all(
             findings.push((address.to_owned(), Ok(format!("{name} is not running"))));
             continue;
         }
-        let found = dial(address).or_else(|(error, help)| match why_not_needed(member, id) {
+        let found = dial(address).or_else(|(error, help)| match why_not_needed(node, id) {
             Some(why) => Ok(format!(
                 "{error}, but {why}: update `p2p.peers` if the peer has moved"
             )),
@@ -48,7 +48,7 @@ pub(super) fn check_all(
 }
 
 /// `id` is empty if the address does not say who was there.
-fn why_not_needed(member: &Member, id: &str) -> Option<String> {
+fn why_not_needed(member: &LocalNode, id: &str) -> Option<String> {
     let client = running_client(member)?.within(DIAL_TIMEOUT);
     let peers = client.get::<api::Peers>(api::paths::PEERS).ok()?.peers;
     if let Ok(id) = id.parse::<Peer>() {

@@ -225,7 +225,7 @@ fn refuse_taken(
             "choose another --dir; to complete a node that has lost files, add `--key FILE`",
         ));
     }
-    if before.is_none() && context.members().is_ok_and(|all| !all.is_empty()) {
+    if before.is_none() && context.local_nodes().is_ok_and(|all| !all.is_empty()) {
         return Err(taken("already contains a node"));
     }
     Ok(())

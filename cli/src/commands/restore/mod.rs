@@ -192,7 +192,7 @@ impl RestoreArgs {
         make_dir(&testnet.keys_dir())?;
         let names = belongings::names(self, None, &testnet.genesis()?)?;
         inherited::write(testnet.dir(), &names)?;
-        self.host.settings.memory.apply(&testnet.members()?)?;
+        self.host.settings.memory.apply(&testnet.nodes()?)?;
         let files = self.validator_key.iter().map(PathBuf::as_path);
         self.mark_replaced(context, report, &Vec::from_iter(files.zip(keys)))
     }

@@ -63,7 +63,7 @@ pub fn folders_to_compare(context: &Context, args: &RestoreArgs) -> Vec<PathBuf>
 
 fn nodes_of(folders: &BTreeSet<PathBuf>) -> impl Iterator<Item = NodeDir> {
     let local = folders.iter().flat_map(|dir| local_nodes(dir)).flatten();
-    local.filter_map(|node| Some(node.member()?.dir.clone()))
+    local.filter_map(|node| Some(node.local()?.dir.clone()))
 }
 
 fn is_of_chain(folder: &Path, chain: ChainId) -> bool {

@@ -33,7 +33,7 @@ pub fn take_on_one_node(
 /// the address in the folder, not to the URL.
 fn as_own_node(context: &Context, client: &Client) -> Option<Client> {
     NodeDir::new(&context.dir).config().ok()?;
-    let own = running_client(context.members().ok()?.first()?)?;
+    let own = running_client(context.local_nodes().ok()?.first()?)?;
     let key = |node: &Client| {
         let answer = node.get_within::<api::Status>(paths::STATUS, REMOTE_TIMEOUT);
         Some(answer.ok()?.node_key())

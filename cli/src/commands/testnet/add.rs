@@ -19,7 +19,8 @@ use crate::{
     },
     setup::settle::settle,
     testnet::{
-        Member, Testnet, create, launch, layout::Layout, lock::lock_testnet, not_running, separates,
+        LocalNode, Testnet, create, launch, layout::Layout, lock::lock_testnet, not_running,
+        separates,
     },
     thread_limit,
 };
@@ -100,7 +101,7 @@ pub fn run(context: &Context, args: &AddArgs) -> Result {
     let mut lock = lock_testnet(&testnet)?;
     let mut others = other_nodes(context, &testnet, args.name.as_deref().unwrap_or(""))?;
     check_can_admit(&testnet, &others)?;
-    thread_limit::check_nodes(1, pool_threads_among(testnet.members()?.len() + 1))?;
+    thread_limit::check_nodes(1, pool_threads_among(testnet.nodes()?.len() + 1))?;
     let sync = Sync {
         mode: match args.sync {
             SyncArg::Auto => SyncMode::Auto,
@@ -114,19 +115,19 @@ pub fn run(context: &Context, args: &AddArgs) -> Result {
     let mut retention = args.keep.retention(context.out);
     // A testnet whose nodes all have a limit stays bounded.
     if retention.keeps_all() && !args.backfill {
-        retention = create::shared_retention(&testnet.members()?);
+        retention = create::shared_retention(&testnet.nodes()?);
     }
     let name = args.name.as_deref();
-    let (member, sentry) = match args.validator {
+    let (node, sentry) = match args.validator {
         true => create::add_validator_node(&testnet, name, sync, retention)?,
         false => (create::add_node(&testnet, name, sync, retention)?, None),
     };
     context.dir.reload();
-    let added = Vec::from_iter(sentry.iter().chain([&member]).cloned());
+    let added = Vec::from_iter(sentry.iter().chain([&node]).cloned());
     args.memory.apply(&added)?;
     interrupt::set_unfinished(
         "node",
-        unfinished_node(&member.name, "was created and may be starting"),
+        unfinished_node(&node.name, "was created and may be starting"),
     );
     added
         .iter()
@@ -143,22 +144,22 @@ pub fn run(context: &Context, args: &AddArgs) -> Result {
         launch::start_one(context.out, &testnet, sentry)?;
         let wait = || wait_until_synced(context.out, &testnet, sentry, &others, limit);
         lock = lock.released_during(&testnet, wait).map_err(|failure| {
-            let (first, name) = (failure.help.clone(), &member.name);
+            let (first, name) = (failure.help.clone(), &node.name);
             failure.help(format!("{first}; then run `tintype testnet start {name}` and `tintype tx validator add {name}`"))
         })?;
         create_accounts(context, std::slice::from_ref(sentry), &others);
         others.extend(running_client(sentry));
     }
-    launch::start_one(context.out, &testnet, &member)?;
-    interrupt::set_unfinished("node", unfinished_node(&member.name, "is running"));
-    let wait = || wait_until_synced(context.out, &testnet, &member, &others, limit);
+    launch::start_one(context.out, &testnet, &node)?;
+    interrupt::set_unfinished("node", unfinished_node(&node.name, "is running"));
+    let wait = || wait_until_synced(context.out, &testnet, &node, &others, limit);
     let _lock = lock.released_during(&testnet, wait)?;
     if args.validator {
-        make_validator(context, &member, &others)?;
+        make_validator(context, &node, &others)?;
     } else {
-        create_accounts(context, std::slice::from_ref(&member), &others);
+        create_accounts(context, std::slice::from_ref(&node), &others);
     }
-    show_synced(context, &testnet, &member.name)
+    show_synced(context, &testnet, &node.name)
 }
 
 /// Has the chain take a snapshot, unless a node has one from the height `least` on.
@@ -206,8 +207,8 @@ fn check_can_admit(testnet: &Testnet, others: &[Client]) -> Result {
 /// # Errors
 /// If none of them is a peer of `name`: then `name` cannot sync.
 pub(super) fn other_nodes(context: &Context, testnet: &Testnet, name: &str) -> Result<Vec<Client>> {
-    let members = testnet.members()?;
-    let others = members.iter().filter(|member| member.name != name);
+    let nodes = testnet.nodes()?;
+    let others = nodes.iter().filter(|node| node.name != name);
     let mut others: Vec<Client> = others.filter_map(running_client).collect();
     if let Some(partition) = testnet.partition() {
         others.sort_by_key(|other| separates(&partition, name, other.name()));
@@ -223,7 +224,7 @@ pub(super) fn other_nodes(context: &Context, testnet: &Testnet, name: &str) -> R
     let layout = Layout::of(testnet)?;
     let is_peer = |other: &str| layout.are_linked(name, other);
     if !others.iter().any(|other| is_peer(other.name()))
-        && let Some(peer) = members.iter().find(|member| is_peer(&member.name))
+        && let Some(peer) = nodes.iter().find(|node| is_peer(&node.name))
     {
         return Err(not_running(&peer.name));
     }
@@ -232,7 +233,7 @@ pub(super) fn other_nodes(context: &Context, testnet: &Testnet, name: &str) -> R
 
 /// Shows a synced node, how it got its state, and the testnet.
 pub(super) fn show_synced(context: &Context, testnet: &Testnet, name: &str) -> Result {
-    let status = settle(context.out, testnet, &[testnet.member(name)?])?;
+    let status = settle(context.out, testnet, &[testnet.node(name)?])?;
     let node = status.nodes.iter().find(|node| node.name == name);
     let origin = node.and_then(|node| node.origin.as_ref());
     let summary = origin.map(|origin| sync_summary(name, origin));
@@ -276,26 +277,26 @@ fn unfinished_node(name: &str, state: &str) -> UnfinishedWork {
 pub(super) fn wait_until_synced(
     out: Output,
     testnet: &Testnet,
-    member: &Member,
+    node: &LocalNode,
     others: &[Client],
     limit: Duration,
 ) -> Result {
     let bar = progress_bar(out);
     // The largest --timeout would overflow the clock.
     let deadline = Instant::now() + limit.min(Duration::from_secs(u32::MAX.into()));
-    let name = &member.name;
+    let name = &node.name;
     let (mut problems, mut is_fetching, mut client) = (Vec::new(), false, None);
     while Instant::now() < deadline {
-        let Some(info) = member.dir.running() else {
+        let Some(info) = node.dir.running() else {
             bar.finish_and_clear();
             return Err(crate::testnet::process::ended(
-                member,
+                node,
                 "stopped while it was syncing",
             ));
         };
         check_not_cut_off(testnet, name, others).inspect_err(|_| bar.finish_and_clear())?;
         let client = client
-            .get_or_insert_with(|| Client::new(name, &info.http).with_token(member.dir.token()));
+            .get_or_insert_with(|| Client::new(name, &info.http).with_token(node.dir.token()));
         // Requested before the new node's status. A node that does not respond takes seconds, and the chain would have moved on.
         let highest = (!is_fetching).then(|| highest(others)).flatten();
         if let Ok(status) = client.status(ANSWER_TIMEOUT) {
@@ -359,12 +360,12 @@ fn highest(nodes: &[Client]) -> Option<Height> {
 
 /// Gives each node's key an account, so that it can report its waiting transactions. Also requests a snapshot: from the first report on, pictures
 /// name the node if it does not report. A testnet without a faucet does without this.
-pub(super) fn create_accounts(context: &Context, members: &[Member], others: &[Client]) {
+pub(super) fn create_accounts(context: &Context, nodes: &[LocalNode], others: &[Client]) {
     let Some(client) = best_client(others.to_vec()) else {
         return;
     };
-    for some in members.chunks(ACCOUNTS_PER_TRANSACTION) {
-        let keys = some.iter().flat_map(|member| member.dir.key());
+    for some in nodes.chunks(ACCOUNTS_PER_TRANSACTION) {
+        let keys = some.iter().flat_map(|node| node.dir.key());
         let transfers = keys.map(|key| Operation::Transfer {
             to: key.address(),
             amount: Amount(0),
@@ -381,7 +382,7 @@ pub(super) fn private_members(nodes: &[Client]) -> Option<Vec<PublicKey>> {
 }
 
 /// Makes a node a member, if the network is private and it is none.
-pub(super) fn admit(context: &Context, member: &Member, others: &[Client]) -> Result {
+pub(super) fn admit(context: &Context, member: &LocalNode, others: &[Client]) -> Result {
     let key = member.dir.key()?.public_key();
     let lacks_it = |_: &Client| private_members(others).is_some_and(|all| !all.contains(&key));
     let Some(client) = best_client(others.to_vec()).filter(lacks_it) else {
@@ -417,19 +418,19 @@ pub(super) fn approve(
 }
 
 /// Makes the new node a validator, and waits until it is one.
-fn make_validator(context: &Context, member: &Member, others: &[Client]) -> Result {
-    let public_key = member.dir.key()?.public_key();
+fn make_validator(context: &Context, node: &LocalNode, others: &[Client]) -> Result {
+    let public_key = node.dir.key()?.public_key();
     let client = best_client(others.to_vec()).ok_or_else(crate::testnet::all_stopped)?;
     let client = &client;
     let state = &ChangeState::of(context, client, None)?;
     let least = state.latest().iter().map(|v| v.power).min();
     let change = &Change::Validator(ValidatorChange {
-        name: default_name(&member.name, &public_key, state),
+        name: default_name(&node.name, &public_key, state),
         ..ValidatorChange::of_power(public_key, least.unwrap_or(Power(1)))
     });
     let approved_at = approve(context, client, state, change)?;
     // The new node may be a block behind, and not know yet that it is a validator.
-    let new = running_client(member);
+    let new = running_client(node);
     let nodes: Vec<&Client> = [client].into_iter().chain(&new).collect();
     wait_for_height(
         &nodes,

@@ -29,7 +29,7 @@ pub struct DivergeArgs {
 
 pub(super) fn run(context: &Context, args: &DivergeArgs) -> Result {
     let testnet = context.testnet()?;
-    let member = testnet.member(&args.name)?;
+    let member = testnet.node(&args.name)?;
     let name = &member.name;
     let mut poller = Poller::new(&testnet)?.patient();
     let is_starting = |node: &NodeStatus| {

@@ -14,19 +14,19 @@ const LAUNCHER_TIMEOUT: Duration = Duration::from_secs(25);
 
 pub fn run(context: &Context) -> Result {
     let testnet = context.testnet()?;
-    let mut running = testnet.members()?;
-    running.retain(|member| member.dir.process().is_some());
-    let mut running = Vec::from_iter(running.into_iter().map(|member| member.name));
+    let mut running = testnet.nodes()?;
+    running.retain(|node| node.dir.process().is_some());
+    let mut running = Vec::from_iter(running.into_iter().map(|node| node.name));
     // The launcher needs the lock to stop its nodes.
     stop_launcher(&testnet)?;
     let _lock = lock::lock_testnet(&testnet)?;
-    let members = testnet.members()?;
-    for name in process::stop_all(&members, &|| false) {
+    let nodes = testnet.nodes()?;
+    for name in process::stop_all(&nodes, &|| false) {
         if !running.contains(&name) {
             running.push(name);
         }
     }
-    process::check_ended(&members)?;
+    process::check_ended(&nodes)?;
     let dir = testnet.dir().display().to_string();
     context
         .out

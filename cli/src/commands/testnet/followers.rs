@@ -9,7 +9,7 @@ use crate::{
         running_client,
         status::{NetworkStatus, Poller},
     },
-    testnet::{Member, process},
+    testnet::{LocalNode, process},
 };
 use std::time::Duration;
 
@@ -25,11 +25,11 @@ pub(super) fn set_up(
 ) -> Result {
     let testnet = context.testnet()?;
     let (followers, base) = (testnet.followers()?, testnet.genesis()?.base_height());
-    let mut validators = testnet.members()?;
+    let mut validators = testnet.nodes()?;
     validators.retain(|member| followers.iter().all(|one| one.name != member.name));
     let validators = Vec::from_iter(validators.iter().filter_map(running_client));
     let first_late = |status: &NetworkStatus| {
-        let follows = |member: &Member| {
+        let follows = |member: &LocalNode| {
             let node = status.node(&member.name);
             node.is_some_and(|node| node.ready && node.height > Some(base))
         };
@@ -43,7 +43,7 @@ pub(super) fn set_up(
         Some(late) if !late.dir.is_running() => {
             Err(process::ended(late, "exited before its first block"))
         }
-        Some(Member { name, .. }) => {
+        Some(LocalNode { name, .. }) => {
             let seconds = limit.as_secs();
             let message = format!("{name} does not follow the chain after {seconds} s");
             Err(Failure::failed("timeout", message).help(format!(

@@ -35,8 +35,8 @@ const LINE_BYTES_MAX: usize = 64 << 10;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub fn run(context: &Context, args: &LogsArgs) -> Result {
-    let member = context.testnet()?.member(&args.name)?;
-    let path = member.dir.log_file();
+    let node = context.testnet()?.node(&args.name)?;
+    let path = node.dir.log_file();
     let failed = |e: io::Error| Failure::io("cannot read", &path, &e);
     let (file, mut tail) = process::tail(&path, TAIL_BYTES).map_err(failed)?;
     let finished = tail
@@ -49,7 +49,7 @@ pub fn run(context: &Context, args: &LogsArgs) -> Result {
     let last = &lines[lines.len().saturating_sub(args.lines)..];
     if !args.follow {
         let document =
-            json!({"name": member.name, "file": path.display().to_string(), "lines": last});
+            json!({"name": node.name, "file": path.display().to_string(), "lines": last});
         context.out.result(&document, || {
             let lines: Vec<_> = last.iter().map(|line| visible(line)).collect();
             lines.join("\n")

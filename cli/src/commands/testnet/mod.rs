@@ -161,7 +161,7 @@ fn refuse_real_network(dir: &Path) -> Result {
                 "run it with `tintype node --dir {shown}` or as a service, and see it with `tintype status`"
             ),
         )
-    } else if remotes_file(dir).exists() && Testnet::at(dir).members()?.is_empty() {
+    } else if remotes_file(dir).exists() && Testnet::at(dir).nodes()?.is_empty() {
         (
             format!("{shown} has remotes, and no testnet"),
             "see them with `tintype status`, or choose another --dir for the testnet".into(),

@@ -5,7 +5,7 @@ use crate::{
     nodes::{context::Context, remedies::NodePlace},
     setup::settle::settle,
     testnet::{
-        Member, launch, not_running,
+        LocalNode, launch, not_running,
         process::{self, ProcessState},
     },
 };
@@ -30,55 +30,55 @@ pub struct StartArgs {
     pub resume_replaced: bool,
 }
 
-fn print_state(context: &Context, member: &Member, state: &str) {
-    let pid = member.dir.process().map(|process| process.pid);
-    let document = json!({"name": member.name, "state": state, "pid": pid});
+fn print_state(context: &Context, node: &LocalNode, state: &str) {
+    let pid = node.dir.process().map(|process| process.pid);
+    let document = json!({"name": node.name, "state": state, "pid": pid});
     context
         .out
-        .result(&document, || format!("{} is {state}", member.name));
+        .result(&document, || format!("{} is {state}", node.name));
 }
 
 pub(super) fn kill(context: &Context, args: &NameArgs) -> Result {
-    let member = context.testnet()?.member(&args.name)?;
-    process::kill(&member)?;
-    print_state(context, &member, "stopped");
+    let node = context.testnet()?.node(&args.name)?;
+    process::kill(&node)?;
+    print_state(context, &node, "stopped");
     Ok(())
 }
 
 pub(super) fn stop(context: &Context, args: &NameArgs) -> Result {
-    let member = context.testnet()?.member(&args.name)?;
-    if process::stop_all(std::slice::from_ref(&member), &|| false).is_empty() {
-        return Err(not_running(&member.name));
+    let node = context.testnet()?.node(&args.name)?;
+    if process::stop_all(std::slice::from_ref(&node), &|| false).is_empty() {
+        return Err(not_running(&node.name));
     }
-    process::check_ended(std::slice::from_ref(&member))?;
-    print_state(context, &member, "stopped");
+    process::check_ended(std::slice::from_ref(&node))?;
+    print_state(context, &node, "stopped");
     Ok(())
 }
 
 pub(super) fn start(context: &Context, args: &StartArgs) -> Result {
     let testnet = context.testnet()?;
-    let member = testnet.member(&args.name)?;
+    let node = testnet.node(&args.name)?;
     if args.resume_replaced {
-        replaced::unmark(&member.dir)?;
+        replaced::unmark(&node.dir)?;
     }
-    launch::start_one(context.out, &testnet, &member).map_err(|failure| {
-        NodePlace::in_testnet(&member.dir).explain_by_folder(&member.name, failure)
+    launch::start_one(context.out, &testnet, &node).map_err(|failure| {
+        NodePlace::in_testnet(&node.dir).explain_by_folder(&node.name, failure)
     })?;
-    settle(context.out, &testnet, std::slice::from_ref(&member))?;
-    print_state(context, &member, "running");
+    settle(context.out, &testnet, std::slice::from_ref(&node))?;
+    print_state(context, &node, "running");
     Ok(())
 }
 
 /// Also starts a node that is stopped.
 pub(super) fn restart(context: &Context, args: &NameArgs) -> Result {
-    let members = [context.testnet()?.member(&args.name)?];
+    let nodes = [context.testnet()?.node(&args.name)?];
     // A node that could not start again keeps running.
-    launch::check_versions(&members)?;
-    if members[0].dir.config_file().exists() {
-        members[0].dir.config()?;
+    launch::check_versions(&nodes)?;
+    if nodes[0].dir.config_file().exists() {
+        nodes[0].dir.config()?;
     }
-    process::stop_all(&members, &|| false);
-    process::check_ended(&members)?;
+    process::stop_all(&nodes, &|| false);
+    process::check_ended(&nodes)?;
     let args = StartArgs {
         name: args.name.clone(),
         resume_replaced: false,
@@ -97,12 +97,12 @@ pub(super) fn resume(context: &Context, args: &NameArgs) -> Result {
 /// Sends a signal, and waits until the process is in the state `wanted`.
 fn send_signal(context: &Context, args: &NameArgs, signal: Signal, wanted: ProcessState) -> Result {
     let state = format!("{wanted:?}").to_lowercase();
-    let member = context.testnet()?.member(&args.name)?;
-    process::signal(&member, signal)?;
+    let node = context.testnet()?.node(&args.name)?;
+    process::signal(&node, signal)?;
     let deadline = Instant::now() + Duration::from_secs(30);
-    while process::process_state(&member) != wanted {
+    while process::process_state(&node) != wanted {
         if Instant::now() > deadline {
-            let message = format!("{} got the signal, but is not {state}", member.name);
+            let message = format!("{} got the signal, but is not {state}", node.name);
             return Err(
                 Failure::failed("timeout", message).help("check it with `tintype testnet status`")
             );
@@ -113,9 +113,9 @@ fn send_signal(context: &Context, args: &NameArgs, signal: Signal, wanted: Proce
         settle(
             context.out,
             &context.testnet()?,
-            std::slice::from_ref(&member),
+            std::slice::from_ref(&node),
         )?;
     }
-    print_state(context, &member, &state);
+    print_state(context, &node, &state);
     Ok(())
 }

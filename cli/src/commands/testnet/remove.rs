@@ -14,7 +14,7 @@ use crate::{
     sending::review::{Consent, Review},
     setup::settle::settle,
     testnet::{
-        Member, Testnet,
+        LocalNode, Testnet,
         blocks::{self, Loss},
         create::make_dir,
         layout::Layout,
@@ -45,7 +45,7 @@ pub struct RemoveArgs {
 /// A node to remove. Its folder may be gone already.
 struct Leaving {
     name: String,
-    member: Option<Member>,
+    member: Option<LocalNode>,
     key: PublicKey,
 }
 
@@ -125,8 +125,8 @@ pub(super) fn run(context: &Context, args: &RemoveArgs) -> Result {
 
 /// Only the chain knows whether a node is a validator.
 fn staying_node(testnet: &Testnet, leaving: &[String]) -> Result<Client> {
-    let mut others = testnet.members()?;
-    others.retain(|member| !leaving.contains(&member.name));
+    let mut others = testnet.nodes()?;
+    others.retain(|node| !leaving.contains(&node.name));
     if others.is_empty() {
         let message = format!("{} is the testnet's only node", leaving[0]);
         return Err(Failure::new(Exit::Refused, "no_quorum", message)
@@ -139,7 +139,7 @@ fn staying_node(testnet: &Testnet, leaving: &[String]) -> Result<Client> {
 }
 
 fn find(testnet: &Testnet, state: &ChangeState, name: &str) -> Result<Leaving> {
-    let member = testnet.member(name);
+    let member = testnet.node(name);
     let own = member
         .as_ref()
         .ok()

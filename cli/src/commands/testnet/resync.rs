@@ -37,18 +37,18 @@ pub struct ResyncArgs {
 pub fn run(context: &Context, args: &ResyncArgs) -> Result {
     let testnet = context.testnet()?;
     let lock = lock_testnet(&testnet)?;
-    let member = testnet.member(&args.name)?;
-    launch::check_versions(std::slice::from_ref(&member))?;
-    let others = other_nodes(context, &testnet, &member.name)?;
+    let node = testnet.node(&args.name)?;
+    launch::check_versions(std::slice::from_ref(&node))?;
+    let others = other_nodes(context, &testnet, &node.name)?;
     if !args.force {
-        blocks::refuse_loss(&testnet, std::slice::from_ref(&member.name), Loss::Logs)?;
+        blocks::refuse_loss(&testnet, std::slice::from_ref(&node.name), Loss::Logs)?;
     }
-    process::stop_all(std::slice::from_ref(&member), &|| false);
-    process::wait_for_killed(std::slice::from_ref(&member));
-    set_blocks_aside(&member.dir)?;
-    launch::start_one(context.out, &testnet, &member)?;
+    process::stop_all(std::slice::from_ref(&node), &|| false);
+    process::wait_for_killed(std::slice::from_ref(&node));
+    set_blocks_aside(&node.dir)?;
+    launch::start_one(context.out, &testnet, &node)?;
     drop(lock);
     let limit = Duration::from_secs(args.timeout);
-    wait_until_synced(context.out, &testnet, &member, &others, limit)?;
-    show_synced(context, &testnet, &member.name)
+    wait_until_synced(context.out, &testnet, &node, &others, limit)?;
+    show_synced(context, &testnet, &node.name)
 }

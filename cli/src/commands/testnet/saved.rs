@@ -10,7 +10,7 @@ use crate::{
     },
     setup::first_block::start_in_background,
     testnet::{
-        Member, Testnet,
+        LocalNode, Testnet,
         create::now,
         launch,
         layout::Layout,
@@ -39,12 +39,12 @@ pub struct SavedArgs {
 
 pub(super) fn save(context: &Context, args: &SavedArgs) -> Result {
     let testnet = context.testnet()?;
-    launch::check_versions(&testnet.members()?)?;
+    launch::check_versions(&testnet.nodes()?)?;
     saved::check_name(&testnet, &args.name)?;
     let was_running = ensure_running(context, &testnet)?;
     let participants = participants(context, &testnet).inspect_err(|_| {
         if !was_running {
-            stop_all(&testnet.members().unwrap_or_default(), &|| false);
+            stop_all(&testnet.nodes().unwrap_or_default(), &|| false);
         }
     })?;
     take_snapshots(&testnet)?;
@@ -89,7 +89,7 @@ pub(super) fn load(context: &Context, args: &SavedArgs) -> Result {
 
 /// Asks nothing of the present chain, which may be unable to start.
 fn load_into(context: &Context, testnet: &Testnet, args: &SavedArgs) -> Result {
-    let members = testnet.members()?;
+    let members = testnet.nodes()?;
     launch::check_versions(&members)?;
     let saved = saved::prepare(testnet, &args.name)?;
     let dirs = Vec::from_iter(members.iter().map(|member| member.dir.clone()));
@@ -127,7 +127,7 @@ fn load_into(context: &Context, testnet: &Testnet, args: &SavedArgs) -> Result {
     stopped.add_running(&saved.running);
     // A stopped testnet starts all nodes. Those that did not follow the saved chain may be unable to.
     let folder = testnet.dir().join(saved::SAVED).join(&saved.name);
-    let was_left_out = |member: &Member| {
+    let was_left_out = |member: &LocalNode| {
         !saved.running.is_empty()
             && !saved.running.contains(&member.name)
             && folder.join(&member.name).exists()
@@ -138,7 +138,7 @@ fn load_into(context: &Context, testnet: &Testnet, args: &SavedArgs) -> Result {
         stopped.ready.retain(|member| !was_left_out(member));
     }
     // A node that was added after the save is neither a member nor a validator in the saved state.
-    let key_of = |member: &Member| member.dir.key().ok().map(|key| key.public_key());
+    let key_of = |member: &LocalNode| member.dir.key().ok().map(|key| key.public_key());
     let was_validator = |key: PublicKey| {
         validators
             .iter()
@@ -148,7 +148,7 @@ fn load_into(context: &Context, testnet: &Testnet, args: &SavedArgs) -> Result {
     had_access
         .retain(|member| key_of(member).is_some_and(|key| admitted(key) || was_validator(key)));
     had_access.retain(|member| was_running || !was_left_out(member));
-    let may_need_admission = |member: &mut Member| {
+    let may_need_admission = |member: &mut LocalNode| {
         // If the copy names no running nodes, any validator may have been in it.
         let was_saved = saved.running.is_empty() || saved.running.contains(&member.name);
         had_access.iter().any(|other| other.name == member.name)
@@ -173,29 +173,29 @@ fn load_into(context: &Context, testnet: &Testnet, args: &SavedArgs) -> Result {
 }
 
 /// Makes these nodes members of a private network, unless they are members or validators.
-fn admit_again(context: &Context, testnet: &Testnet, members: &[Member]) -> Result {
+fn admit_again(context: &Context, testnet: &Testnet, nodes: &[LocalNode]) -> Result {
     if super::add::private_members(&running_clients(testnet)).is_none() {
         return Ok(());
     }
     let validators = validator_sets(&context.client()?)?.after_next;
-    for member in members {
-        let address = member.dir.key()?.public_key().address();
+    for node in nodes {
+        let address = node.dir.key()?.public_key().address();
         if validators.get(&address).is_none() {
-            super::add::admit(context, member, &running_clients(testnet))?;
+            super::add::admit(context, node, &running_clients(testnet))?;
         }
     }
     Ok(())
 }
 
 fn running_clients(testnet: &Testnet) -> Vec<Client> {
-    let members = testnet.members().unwrap_or_default();
-    members.iter().filter_map(running_client).collect()
+    let nodes = testnet.nodes().unwrap_or_default();
+    nodes.iter().filter_map(running_client).collect()
 }
 
 /// Only a running node knows the present validators. Returns whether one ran already.
 fn ensure_running(context: &Context, testnet: &Testnet) -> Result<bool> {
-    let members = testnet.members()?;
-    let was_running = members.iter().any(|m| running_client(m).is_some());
+    let nodes = testnet.nodes()?;
+    let was_running = nodes.iter().any(|m| running_client(m).is_some());
     if !was_running {
         start_in_background(context, testnet)?;
     }
@@ -204,8 +204,8 @@ fn ensure_running(context: &Context, testnet: &Testnet) -> Result<bool> {
 
 /// Whether a node has more peers than the running nodes of the testnet that it is linked with.
 fn has_outside_peers(testnet: &Testnet) -> Result<bool> {
-    let (layout, mut running) = (Layout::of(testnet)?, testnet.members()?);
-    running.retain(|member| member.dir.process().is_some());
+    let (layout, mut running) = (Layout::of(testnet)?, testnet.nodes()?);
+    running.retain(|node| node.dir.process().is_some());
     let has_more = |client: &Client| {
         let own = running
             .iter()
@@ -239,19 +239,19 @@ fn take_snapshots(testnet: &Testnet) -> Result {
             _ => client.post(paths::SNAPSHOTS, &json!({}), SNAPSHOT_TIMEOUT),
         }
     };
-    let members = testnet.members()?;
-    let running: Vec<Client> = members.iter().filter_map(running_client).collect();
+    let nodes = testnet.nodes()?;
+    let running: Vec<Client> = nodes.iter().filter_map(running_client).collect();
     // If a node refuses, its copy only takes longer to load.
     ask_all(&running, |client| take(client).ok());
     Ok(())
 }
 
 /// Logs do not go back. This line tells their readers why heights repeat.
-fn note_in_logs(members: &[Member], saved: &SavedTestnet) {
+fn note_in_logs(nodes: &[LocalNode], saved: &SavedTestnet) {
     let (name, height) = (&saved.name, saved.height);
     let line = format!("testnet load: the chain went back to {name:?}, at height {height}\n");
-    for member in members {
-        let log = File::options().append(true).open(member.dir.log_file());
+    for node in nodes {
+        let log = File::options().append(true).open(node.dir.log_file());
         // The nodes must start again in any case.
         let _ = log.and_then(|mut log| log.write_all(line.as_bytes()));
     }
@@ -277,23 +277,22 @@ fn print(context: &Context, verb: &str, saved: &SavedTestnet) {
 
 /// The nodes of a testnet while their data is copied or replaced.
 struct StoppedNodes {
-    members: Vec<Member>,
+    members: Vec<LocalNode>,
     /// Those that ran before.
-    running: Vec<Member>,
+    running: Vec<LocalNode>,
     /// Those that followed the chain before.
-    ready: Vec<Member>,
+    ready: Vec<LocalNode>,
     /// Ctrl-C must not leave the nodes stopped.
     postponed: Postponed,
 }
 
 impl StoppedNodes {
     fn stop(testnet: &Testnet) -> Result<Self> {
-        let members = testnet.members()?;
-        let is_running = |member: &&Member| member.dir.process().is_some();
-        let running: Vec<Member> = members.iter().filter(is_running).cloned().collect();
-        let followed_chain =
-            |member: &&Member| running_client(member).is_some_and(|c| is_ready(&c));
-        let ready: Vec<Member> = running.iter().filter(followed_chain).cloned().collect();
+        let members = testnet.nodes()?;
+        let is_running = |node: &&LocalNode| node.dir.process().is_some();
+        let running: Vec<LocalNode> = members.iter().filter(is_running).cloned().collect();
+        let followed_chain = |node: &&LocalNode| running_client(node).is_some_and(|c| is_ready(&c));
+        let ready: Vec<LocalNode> = running.iter().filter(followed_chain).cloned().collect();
         let postponed = interrupt::postpone();
         stop_all(&running, &|| false);
         wait_for_killed(&members);
@@ -334,7 +333,7 @@ impl StoppedNodes {
 
 /// Refuses if a validator is not in this testnet: it would not go back, and the others would sign other blocks than before.
 fn refuse_foreign_validators(testnet: &Testnet, validators: &ValidatorSet) -> Result {
-    let own = saved::own_keys(&testnet.members()?);
+    let own = saved::own_keys(&testnet.nodes()?);
     match validators.iter().find(|v| !own.contains(&v.public_key)) {
         None => Ok(()),
         Some(other) => {

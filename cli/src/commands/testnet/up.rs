@@ -18,7 +18,7 @@ use crate::{
         settle::settle_unless,
     },
     testnet::{
-        Member, Testnet,
+        LocalNode, Testnet,
         create::{self, KeepArgs, MemoryArgs, Plan, create_successor},
         explorer_link::ExplorerLink,
         fork::{fork_origin_text, fork_plan},
@@ -176,11 +176,11 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
     let new_base = args.base_port.filter(|_| !is_new);
     if let Some(base) = new_base {
         // Refused before any setting has changed.
-        ports::from_base(testnet.members()?.len(), base)?;
+        ports::from_base(testnet.nodes()?.len(), base)?;
     }
-    let members = prepare_members(context, &testnet, args)?;
+    let nodes = prepare_nodes(context, &testnet, args)?;
     if let Some(base) = new_base {
-        move_to_ports(context, &testnet, &members, base)?;
+        move_to_ports(context, &testnet, &nodes, base)?;
     }
     if !context.out.is_json() {
         describe_chain(context, &testnet, is_new)?;
@@ -189,13 +189,13 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
     let mut children = launch::start(
         context.out,
         &testnet,
-        &members,
+        &nodes,
         launcher_lock.as_deref(),
         &is_interrupted,
     )?;
     show_explorer(context, &testnet, args.open)?;
     let mut poller = Poller::new(&testnet)?;
-    let limit = first_block_limit(&members);
+    let limit = first_block_limit(&nodes);
     let mut set_up = || -> Result {
         if let Some(unit) = &unit {
             first_block(&mut poller, &testnet, limit, &is_interrupted)?;
@@ -230,7 +230,7 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
         return Ok(());
     }
     let by_ctrl_c = signals.by_ctrl_c();
-    stop(context, &testnet, &members, &signals, changing);
+    stop(context, &testnet, &nodes, &signals, changing);
     children.reap();
     drop(lock);
     result?;
@@ -241,23 +241,23 @@ pub fn run(context: &Context, args: &UpArgs) -> Result {
 }
 
 /// Checks that all nodes may start, and gives them the settings of the command line.
-fn prepare_members(context: &Context, testnet: &Testnet, args: &UpArgs) -> Result<Vec<Member>> {
-    let members = testnet.members()?;
+fn prepare_nodes(context: &Context, testnet: &Testnet, args: &UpArgs) -> Result<Vec<LocalNode>> {
+    let nodes = testnet.nodes()?;
     if args.resume_replaced {
-        members.iter().try_for_each(|m| replaced::unmark(&m.dir))?;
+        nodes.iter().try_for_each(|m| replaced::unmark(&m.dir))?;
     }
-    launch::check_versions(&members)?;
-    launch::restore_missing_files(context.out, testnet, &members)?;
-    args.keep.apply(context.out, &members)?;
-    args.memory.apply(&members)?;
-    network_config::allow_origins(&members, &args.allow_origin)?;
-    Ok(members)
+    launch::check_versions(&nodes)?;
+    launch::restore_missing_files(context.out, testnet, &nodes)?;
+    args.keep.apply(context.out, &nodes)?;
+    args.memory.apply(&nodes)?;
+    network_config::allow_origins(&nodes, &args.allow_origin)?;
+    Ok(nodes)
 }
 
-fn move_to_ports(context: &Context, testnet: &Testnet, members: &[Member], base: u16) -> Result {
+fn move_to_ports(context: &Context, testnet: &Testnet, nodes: &[LocalNode], base: u16) -> Result {
     // A twin can only be found on the old ports.
     let twin = twin::find(testnet)?;
-    if network_config::move_to_ports(members, base)? {
+    if network_config::move_to_ports(nodes, base)? {
         twin.inspect(|note| context.out.note(note));
         let note = format!("moving the existing nodes to ports from {base} on");
         context.out.note(&note);
@@ -355,7 +355,7 @@ fn describe_chain(context: &Context, testnet: &Testnet, is_new: bool) -> Result 
 fn stop(
     context: &Context,
     testnet: &Testnet,
-    started: &[Member],
+    started: &[LocalNode],
     signals: &StopSignals,
     lock: Option<TestnetLock>,
 ) {
@@ -366,8 +366,8 @@ fn stop(
     // A `save` or `load` that is under way would start the nodes again. They stop in any case.
     let _lock = lock.or_else(|| lock_testnet_unless(testnet, &|| signals.is_set()).ok());
     // Includes nodes that were added from another terminal.
-    let members = testnet.members().unwrap_or_else(|_| started.to_vec());
-    process::stop_all(&members, &|| signals.is_set());
+    let nodes = testnet.nodes().unwrap_or_else(|_| started.to_vec());
+    process::stop_all(&nodes, &|| signals.is_set());
 }
 
 /// The status of a testnet that has just started.
@@ -390,7 +390,7 @@ fn show_first_block(
 ) -> Result {
     let testnet = context.testnet()?;
     first_block(poller, &testnet, limit, is_interrupted)?;
-    let mut status = settle_unless(context.out, &testnet, &testnet.members()?, is_interrupted)?;
+    let mut status = settle_unless(context.out, &testnet, &testnet.nodes()?, is_interrupted)?;
     // Sentries report too low a figure until they have heard of each other's links.
     let guarded = status.nodes.iter().filter(|node| node.validator).count() as u64;
     let expected = match Layout::of(&testnet)?.has_sentries() {
@@ -410,8 +410,8 @@ fn show_first_block(
     Ok(())
 }
 
-fn first_block_limit(members: &[Member]) -> Duration {
-    match members {
+fn first_block_limit(nodes: &[LocalNode]) -> Duration {
+    match nodes {
         [] => FIRST_BLOCK_TIMEOUT,
         [first, ..] => process::with_genesis_time(FIRST_BLOCK_TIMEOUT, first),
     }
@@ -420,39 +420,36 @@ fn first_block_limit(members: &[Member]) -> Duration {
 /// Handles nodes that are running although no launcher is. If their launcher died, they are about to stop, and this function waits for
 /// them. If they were started with `--detach`, the testnet is already running.
 fn wait_for_orphans(testnet: &Testnet) -> Result {
-    process::wait_for_killed(&testnet.members()?);
+    process::wait_for_killed(&testnet.nodes()?);
     let deadline = Instant::now() + ORPHANS_TIMEOUT;
     loop {
-        let members = testnet.members()?;
-        let running: Vec<&Member> = members
-            .iter()
-            .filter(|m| m.dir.process().is_some())
-            .collect();
+        let nodes = testnet.nodes()?;
+        let running: Vec<&LocalNode> = nodes.iter().filter(|m| m.dir.process().is_some()).collect();
         if running.is_empty() {
             return Ok(());
         }
         let mut processes = running.iter().filter_map(|m| m.dir.process());
         if processes.any(process::is_detached) {
-            return Err(already_running(testnet, &members, &running));
+            return Err(already_running(testnet, &nodes, &running));
         }
         if Instant::now() > deadline {
-            let orphans: Vec<Member> = running.into_iter().cloned().collect();
+            let orphans: Vec<LocalNode> = running.into_iter().cloned().collect();
             process::stop_all(&orphans, &|| false);
             return Ok(());
         }
-        for member in running {
-            if process::process_state(member) == process::ProcessState::Paused {
-                process::signal(member, rustix::process::Signal::CONT)?;
+        for node in running {
+            if process::process_state(node) == process::ProcessState::Paused {
+                process::signal(node, rustix::process::Signal::CONT)?;
             }
         }
         std::thread::sleep(Duration::from_millis(100));
     }
 }
 
-fn already_running(testnet: &Testnet, members: &[Member], running: &[&Member]) -> Failure {
+fn already_running(testnet: &Testnet, nodes: &[LocalNode], running: &[&LocalNode]) -> Failure {
     let dir = testnet.dir().display();
-    let is_stopped = |m: &&Member| running.iter().all(|r| r.name != m.name);
-    let stopped: Vec<&str> = members
+    let is_stopped = |m: &&LocalNode| running.iter().all(|r| r.name != m.name);
+    let stopped: Vec<&str> = nodes
         .iter()
         .filter(is_stopped)
         .map(|m| m.name.as_str())
@@ -480,21 +477,21 @@ mod tests {
     #[test]
     fn stopped_nodes_of_a_running_testnet_are_named() {
         let testnet = Testnet::at(std::path::Path::new("net"));
-        let members: Vec<Member> = ["node0", "node1", "node2"]
-            .map(|name| Member {
+        let nodes: Vec<LocalNode> = ["node0", "node1", "node2"]
+            .map(|name| LocalNode {
                 name: name.into(),
                 dir: testnet.node_dir(name),
             })
             .into();
-        let all: Vec<&Member> = members.iter().collect();
-        let some = already_running(&testnet, &members, &all[..2]);
+        let all: Vec<&LocalNode> = nodes.iter().collect();
+        let some = already_running(&testnet, &nodes, &all[..2]);
         assert_eq!(some.code, "already_running");
         assert!(
             some.message.ends_with("node0, node1; stopped: node2"),
             "{some}"
         );
         assert!(some.help.contains("testnet start node2"), "{}", some.help);
-        let whole = already_running(&testnet, &members, &all);
+        let whole = already_running(&testnet, &nodes, &all);
         assert!(!whole.help.contains("testnet start"), "{}", whole.help);
     }
 }

@@ -170,8 +170,8 @@ fn validator_keys(
         Some(key) => Err(not_a_validator(&key)),
         None => {
             let mut keys = Vec::new();
-            for member in context.members()? {
-                keys.extend(Some(member.dir.key()?).filter(is_validator));
+            for node in context.local_nodes()? {
+                keys.extend(Some(node.dir.key()?).filter(is_validator));
             }
             if keys.is_empty() {
                 return Err(no_validator_key(context));

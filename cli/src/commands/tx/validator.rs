@@ -94,7 +94,7 @@ impl ValidatorCommand {
         let (Self::Remove { validator: old, .. } | Self::Replace { old, .. }) = self else {
             return None;
         };
-        let given = typed.names.member_key(old);
+        let given = typed.names.node_key(old);
         let given = given.or_else(|| typed.names.public_key(old).ok());
         let is_meant = |key: &PublicKey| {
             let (address, removal) = (key.address(), Change::remove_member(*key));
@@ -277,7 +277,7 @@ fn power_to_pass_on(old: &PublicKey, new: &PublicKey, state: &ChangeState) -> Re
 
 /// The key of a validator that is to leave. It can be any, even one that no node could have.
 fn present_key(text: &str, state: &ChangeState, typed: &TypedIdentities<'_>) -> Result<PublicKey> {
-    let local = typed.names.member_key(text);
+    let local = typed.names.node_key(text);
     let is_validator = |key: &PublicKey| state.latest().get(&key.address()).is_some();
     match (local, known_key(text, state, typed)?) {
         (Some(local), Some(named)) if local != named && !is_validator(&local) => {
@@ -308,7 +308,7 @@ fn future_key(
     state: &ChangeState,
     typed: &mut TypedIdentities<'_>,
 ) -> Result<PublicKey> {
-    if let Some(key) = typed.names.member_key(text) {
+    if let Some(key) = typed.names.node_key(text) {
         return Ok(key);
     }
     match known_key(text, state, typed)? {

@@ -30,7 +30,7 @@ impl FolderCache {
         state: State,
         is_thorough: bool,
     ) -> Vec<FolderFault> {
-        let Some(member) = node.member() else {
+        let Some(member) = node.local() else {
             return Vec::new();
         };
         if let Some(last) = self.0.get(&member.name)

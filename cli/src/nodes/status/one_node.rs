@@ -9,7 +9,7 @@ use crate::{
         remedies::{Advice, NodePlace},
     },
     testnet::{
-        Member,
+        LocalNode,
         create::now,
         process::{ProcessState, process_state},
     },
@@ -185,7 +185,7 @@ impl NodeStatus {
         let name = without_passwords(known.name());
         let mut node = Self::without_details(&name, State::Unreachable, validator);
         node.is_missing = known.found().is_some_and(|found| found.listed.missing);
-        if let Some(member) = known.member() {
+        if let Some(member) = known.local() {
             node.read_process(member);
         }
         let client = match known.client() {
@@ -196,26 +196,26 @@ impl NodeStatus {
                 return (node, None);
             }
         };
-        let url = known.member().and_then(tls_url);
+        let url = known.local().and_then(tls_url);
         node.http = Some(without_passwords(url.as_deref().unwrap_or(client.url())));
         let client = (!node.is_halted()).then_some(client);
         (node, client)
     }
 
-    fn read_process(&mut self, member: &Member) {
-        self.state = match process_state(member) {
+    fn read_process(&mut self, node: &LocalNode) {
+        self.state = match process_state(node) {
             ProcessState::Stopped => State::Stopped,
             ProcessState::Paused => State::Paused,
             ProcessState::Running => State::Unreachable,
         };
-        let process = member.dir.process();
+        let process = node.dir.process();
         self.pid = process
             .filter(|one| *one != Process::HIDDEN)
             .map(|one| one.pid);
-        self.p2p = member.dir.running().map(|info| info.p2p);
+        self.p2p = node.dir.running().map(|info| info.p2p);
         if self.p2p.is_some()
-            && !member.dir.runs_in_other_container()
-            && let Some(path) = member.dir.started_elsewhere()
+            && !node.dir.runs_in_other_container()
+            && let Some(path) = node.dir.started_elsewhere()
         {
             let problem = format!(
                 "its folder was moved from {} while it ran, so it cannot create files: stop it \
@@ -330,7 +330,7 @@ impl NodeStatus {
         quorum_commits: bool,
     ) {
         let is_refused = |failure: &Failure| failure.code == "unauthorized";
-        if known.member().is_none() && self.failure.as_ref().is_some_and(is_refused) {
+        if known.local().is_none() && self.failure.as_ref().is_some_and(is_refused) {
             self.remedies = vec![Advice::new_token(known, &self.name, dir)];
             return;
         }
@@ -383,8 +383,8 @@ impl NodeStatus {
             Err(mut failure) => {
                 failure.message = without_passwords(&failure.message);
                 if known
-                    .member()
-                    .is_some_and(|member| member.dir.runs_in_other_container())
+                    .local()
+                    .is_some_and(|node| node.dir.runs_in_other_container())
                 {
                     failure.message += ". The node is running, but in another container";
                     failure.help = "run this command there, as with `docker compose exec`".into();
@@ -449,7 +449,7 @@ impl NodeStatus {
 }
 
 /// The URL for other hosts, if they must use TLS. Only the node's own host may use plain HTTP.
-fn tls_url(member: &Member) -> Option<String> {
+fn tls_url(member: &LocalNode) -> Option<String> {
     let http = member.dir.config().ok()?.http;
     if http.tls_certificate.is_none() || http.address.ip().is_loopback() {
         return None;

@@ -92,7 +92,7 @@ impl Survey<'_> {
         });
         ask_all(&Vec::from_iter(prepared), |(known, node, client)| {
             let mut node = node.clone();
-            let at_least = (self.is_patient && known.member().is_some()).then_some(CHECK_TIMEOUT);
+            let at_least = (self.is_patient && known.local().is_some()).then_some(CHECK_TIMEOUT);
             if let Some(client) = client {
                 node.ask(
                     known,
@@ -183,10 +183,10 @@ impl Survey<'_> {
     }
 
     fn is_testnet_down(&self, remedies: &[Advice]) -> bool {
-        let members = || self.selection.dir.files().members();
+        let nodes = || self.selection.dir.files().nodes();
         remedies.len() > 1
             && (remedies.iter()).all(|advice| advice.remedy.kind == RemedyKind::Start)
-            && members().is_ok_and(|all| all.len() == remedies.len())
+            && nodes().is_ok_and(|all| all.len() == remedies.len())
     }
 }
 

@@ -112,13 +112,13 @@ fn local_nodes(
     validators: &BTreeMap<Address, Power>,
 ) -> BTreeMap<Address, bool> {
     // With a URL in `--node`, the folder may only be a copy with the keys.
-    let members = review.context.members().unwrap_or_default();
+    let members = review.context.local_nodes().unwrap_or_default();
     let clients: Vec<_> = members.iter().map(running_client).collect();
     if clients.iter().all(Option::is_none) {
         return BTreeMap::new();
     }
-    let nodes = members.iter().zip(clients).filter_map(|(member, client)| {
-        let address = member.dir.validator_key().ok()?.address();
+    let nodes = members.iter().zip(clients).filter_map(|(node, client)| {
+        let address = node.dir.validator_key().ok()?.address();
         validators.get(&address)?;
         let ask = |client: client::Client| client.get_within(paths::STATUS, PROBE_TIMEOUT).ok();
         let Some::<api::Status>(status) = client.and_then(ask) else {

@@ -64,11 +64,11 @@ pub fn needs_creation(testnet: &Testnet, plan: &Plan) -> Result<bool> {
     check_no_mounts(testnet)?;
     // An interrupted creation leaves the staging folder behind.
     let was_interrupted = testnet.staging().dir().exists();
-    match testnet.members()?.first() {
-        Some(member) if !exists && !plan.fresh && !was_interrupted => {
-            let name = &member.name;
+    match testnet.nodes()?.first() {
+        Some(node) if !exists && !plan.fresh && !was_interrupted => {
+            let name = &node.name;
             let message = format!("{dir} has no genesis.json, but contains the key of {name}");
-            let genesis = member.dir.genesis_file();
+            let genesis = node.dir.genesis_file();
             let help = format!(
                 "copy {} there, or delete the old nodes with --fresh",
                 genesis.display()
@@ -81,8 +81,8 @@ pub fn needs_creation(testnet: &Testnet, plan: &Plan) -> Result<bool> {
 
 /// The folder of a node cannot be deleted while a volume is mounted in it.
 fn check_no_mounts(testnet: &Testnet) -> Result {
-    for member in testnet.members()? {
-        let dir = member.dir.path();
+    for node in testnet.nodes()? {
+        let dir = node.dir.path();
         let mut paths = volume::content(dir)?.into_iter().map(|name| dir.join(name));
         if let Some(path) = paths.find(|path| !path.is_symlink() && volume::is_mounted(path)) {
             let message = format!("{} is a mount point, and cannot be deleted", path.display());
@@ -154,15 +154,15 @@ fn other_testnet(testnet: &Testnet, found: &str) -> Failure {
 
 fn check_same_chain(testnet: &Testnet) -> Result {
     let chain = testnet.genesis()?.chain_id();
-    for member in testnet.members()? {
-        if !member.dir.genesis_file().exists() {
+    for node in testnet.nodes()? {
+        if !node.dir.genesis_file().exists() {
             continue; // a node that lost its data gets a new one, see `restore_missing_files`
         }
-        let found = member.dir.genesis()?.chain_id();
+        let found = node.dir.genesis()?.chain_id();
         if found != chain {
             let message = format!(
                 "{} belongs to chain {found:.12}, but the testnet in {} is chain {chain:.12}",
-                member.name,
+                node.name,
                 testnet.dir().display()
             );
             return Err(Failure::failed("other_chain", message)

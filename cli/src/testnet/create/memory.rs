@@ -1,6 +1,6 @@
 //! The option `--state-memory`, as far as it is saved for nodes.
 
-use crate::{failure::Result, testnet::Member};
+use crate::{failure::Result, testnet::LocalNode};
 use clap::Args;
 use node::config::{StateSettings, parse_bytes};
 
@@ -36,11 +36,11 @@ impl MemoryArgs {
     }
 
     /// Writes the budget, if one is given, into the configuration of the nodes.
-    pub fn apply(self, members: &[Member]) -> Result {
-        for member in members.iter().filter(|_| self.state_memory.is_some()) {
-            let mut config = member.dir.config()?;
+    pub fn apply(self, nodes: &[LocalNode]) -> Result {
+        for node in nodes.iter().filter(|_| self.state_memory.is_some()) {
+            let mut config = node.dir.config()?;
             config.state = self.over(config.state);
-            member.dir.write_config(&config)?;
+            node.dir.write_config(&config)?;
         }
         Ok(())
     }

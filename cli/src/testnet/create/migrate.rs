@@ -66,9 +66,9 @@ impl Migration {
         let nodes = match NodeDir::new(dir).config_file().is_file() {
             true => vec![String::new()],
             false => Testnet::open(dir)?
-                .members()?
+                .nodes()?
                 .into_iter()
-                .map(|member| member.name)
+                .map(|node| node.name)
                 .collect(),
         };
         Ok(Self {

@@ -60,7 +60,7 @@ pub fn ensure_with(testnet: &Testnet, plan: &Plan, listed: &[GenesisAccount]) ->
             move_into_place(testnet, &staging)
         });
         // If the testnet is incomplete, the staging folder stays as a sign that the nodes there may be replaced.
-        if testnet.genesis_file().exists() || testnet.members()?.is_empty() {
+        if testnet.genesis_file().exists() || testnet.nodes()?.is_empty() {
             remove_staging(&staging)?;
         }
         created?;

@@ -4,7 +4,7 @@ use super::make_dir;
 use crate::{
     failure::{Failure, Result},
     testnet::{
-        Member, Testnet,
+        LocalNode, Testnet,
         copy::{share, sync_tree},
         is_reserved,
         layout::Layout,
@@ -47,7 +47,7 @@ pub(super) fn create_node(
     testnet: &Testnet,
     mut config: Config,
     key: &SecretKey,
-) -> Result<Member> {
+) -> Result<LocalNode> {
     Layout::of(testnet)?.configure(&mut config);
     let dir = testnet.node_dir(&config.name);
     make_dir(dir.path())?;
@@ -55,25 +55,25 @@ pub(super) fn create_node(
     dir.write_config(&config)?;
     dir.create_identity_with(key)?;
     let name = config.name;
-    Ok(Member { name, dir })
+    Ok(LocalNode { name, dir })
 }
 
 /// Recreates the genesis and the configuration of a node that lost them, but still has its key. The write-ahead log is not recreated: if it
 /// is missing, the node knows that it lost its voting history. Returns the names of the created files.
-pub fn restore_missing_files(testnet: &Testnet, member: &Member) -> Result<Vec<&'static str>> {
+pub fn restore_missing_files(testnet: &Testnet, node: &LocalNode) -> Result<Vec<&'static str>> {
     let mut created = Vec::new();
-    if !member.dir.genesis_file().exists() {
+    if !node.dir.genesis_file().exists() {
         let genesis = testnet.genesis()?.to_json();
-        write_atomic(&member.dir.genesis_file(), genesis.as_bytes())?;
+        write_atomic(&node.dir.genesis_file(), genesis.as_bytes())?;
         created.push("genesis.json");
     }
-    if !member.dir.config_file().exists() {
+    if !node.dir.config_file().exists() {
         let ports = ports::choose(1, &network_config::reserved_ports(testnet)?)?;
-        let mut config = config(&member.name);
+        let mut config = config(&node.name);
         Layout::of(testnet)?.configure(&mut config);
-        member.dir.write_config(&config)?;
+        node.dir.write_config(&config)?;
         for ports in ports {
-            network_config::set_ports(member, ports)?;
+            network_config::set_ports(node, ports)?;
         }
         created.push("tintype.toml");
     }
@@ -130,7 +130,7 @@ pub fn add_node(
     name: Option<&str>,
     sync: Sync,
     retention: Retention,
-) -> Result<Member> {
+) -> Result<LocalNode> {
     let name = free_name(testnet, &Layout::of(testnet)?, name)?;
     create_added(testnet, &name, sync, retention)
 }
@@ -142,7 +142,7 @@ pub fn add_validator_node(
     name: Option<&str>,
     sync: Sync,
     retention: Retention,
-) -> Result<(Member, Option<Member>)> {
+) -> Result<(LocalNode, Option<LocalNode>)> {
     let before = Layout::of(testnet)?;
     let name = free_name(testnet, &before, name)?;
     if before.is_sentry(&name) {
@@ -157,14 +157,19 @@ pub fn add_validator_node(
     layout.save(testnet)?;
     let create = || {
         let sentry = create_added(testnet, &sentry, sync.clone(), retention)?;
-        let member = create_added(testnet, &name, sync, retention)
+        let node = create_added(testnet, &name, sync, retention)
             .inspect_err(|_| drop(fs::remove_dir_all(sentry.dir.path())))?;
-        Ok((member, Some(sentry)))
+        Ok((node, Some(sentry)))
     };
     create().inspect_err(|_| drop(before.save(testnet)))
 }
 
-fn create_added(testnet: &Testnet, name: &str, sync: Sync, retention: Retention) -> Result<Member> {
+fn create_added(
+    testnet: &Testnet,
+    name: &str,
+    sync: Sync,
+    retention: Retention,
+) -> Result<LocalNode> {
     let genesis = testnet.genesis()?;
     let dir = testnet.node_dir(name);
     let mut config = config(name);
@@ -172,8 +177,8 @@ fn create_added(testnet: &Testnet, name: &str, sync: Sync, retention: Retention)
     Layout::of(testnet)?.configure(&mut config);
     limit(&mut config, retention);
     // Apps in the browser can use all nodes of a testnet.
-    let members = testnet.members()?;
-    if let Some(other) = members.iter().find_map(|member| member.dir.config().ok()) {
+    let nodes = testnet.nodes()?;
+    if let Some(other) = nodes.iter().find_map(|node| node.dir.config().ok()) {
         config.http.allow_origins = other.http.allow_origins;
         config.state = other.state;
     }
@@ -182,14 +187,14 @@ fn create_added(testnet: &Testnet, name: &str, sync: Sync, retention: Retention)
         .map_err(|e| Failure::usage(e.to_string()))?;
     let pair = ports::choose(1, &network_config::reserved_ports(testnet)?)?;
     let create = || {
-        let member = create_node(testnet, config, &random_key())?;
+        let node = create_node(testnet, config, &random_key())?;
         for ports in pair {
-            network_config::set_ports(&member, ports)?;
+            network_config::set_ports(&node, ports)?;
         }
-        write_atomic(&member.dir.genesis_file(), genesis.to_json().as_bytes())?;
-        inherit_tokens(&member, &members)?;
+        write_atomic(&node.dir.genesis_file(), genesis.to_json().as_bytes())?;
+        inherit_tokens(&node, &nodes)?;
         // Peers do not send the past of a restored chain.
-        if let Some(past) = members
+        if let Some(past) = nodes
             .iter()
             .map(|m| m.dir.past())
             .find(|past| past.is_dir())
@@ -199,7 +204,7 @@ fn create_added(testnet: &Testnet, name: &str, sync: Sync, retention: Retention)
                 .map_err(|e| Failure::io("cannot copy", &past, &e))?;
         }
         network_config::update_peers(testnet)?;
-        Ok(member)
+        Ok(node)
     };
     let created = create();
     if created.is_err() {

@@ -4,7 +4,7 @@ use super::nodes::limit;
 use crate::{
     failure::{Failure, Result},
     output::Output,
-    testnet::Member,
+    testnet::LocalNode,
 };
 use clap::Args;
 use node::config::{Retention, parse_bytes};
@@ -53,27 +53,27 @@ impl KeepArgs {
     }
 
     /// Writes the given limits into the configuration of all nodes, or of none if one is invalid.
-    pub fn apply(self, out: Output, members: &[Member]) -> Result {
+    pub fn apply(self, out: Output, nodes: &[LocalNode]) -> Result {
         if self.retention(out).keeps_all() {
             return Ok(());
         }
         let mut configs = Vec::new();
-        for member in members {
-            let mut config = member.dir.config()?;
+        for node in nodes {
+            let mut config = node.dir.config()?;
             let retention = self.over(config.ledger);
             limit(&mut config, retention);
-            let checked = config.check(&member.dir.config_file());
+            let checked = config.check(&node.dir.config_file());
             checked.map_err(|error| Failure::usage(error.to_string()))?;
             configs.push(config);
         }
-        let mut changed = members.iter().zip(&configs);
-        Ok(changed.try_for_each(|(member, config)| member.dir.write_config(config))?)
+        let mut changed = nodes.iter().zip(&configs);
+        Ok(changed.try_for_each(|(node, config)| node.dir.write_config(config))?)
     }
 }
 
 /// The limits that all these nodes have. None if they differ.
-pub fn shared_retention(members: &[Member]) -> Retention {
-    let configs = members.iter().filter_map(|member| member.dir.config().ok());
+pub fn shared_retention(nodes: &[LocalNode]) -> Retention {
+    let configs = nodes.iter().filter_map(|node| node.dir.config().ok());
     let mut limits = configs.map(|config| config.ledger);
     let first = limits.next().unwrap_or_default();
     match limits.all(|other| other == first) {
@@ -102,22 +102,22 @@ mod tests {
                 keep_bytes,
                 keep_blocks,
             };
-            args.apply(Output::new(true), &testnet.members().unwrap())
+            args.apply(Output::new(true), &testnet.nodes().unwrap())
         };
         apply(Some("1MiB"), None).unwrap();
         apply(None, Some(20)).unwrap();
-        let members = testnet.members().unwrap();
-        let shared = shared_retention(&members);
+        let nodes = testnet.nodes().unwrap();
+        let shared = shared_retention(&nodes);
         assert_eq!(
             (shared.keep_bytes, shared.keep_blocks),
             (Some(1 << 20), Some(20))
         );
-        assert_eq!(members[0].dir.config().unwrap().snapshots.keep, 3);
+        assert_eq!(nodes[0].dir.config().unwrap().snapshots.keep, 3);
 
         add_node(&testnet, None, Sync::default(), Retention::default()).unwrap();
         apply(None, Some(30)).unwrap();
-        assert_eq!(shared_retention(&members).keep_blocks, Some(30));
-        assert!(shared_retention(&testnet.members().unwrap()).keeps_all());
+        assert_eq!(shared_retention(&nodes).keep_blocks, Some(30));
+        assert!(shared_retention(&testnet.nodes().unwrap()).keeps_all());
         parse_size("0 GB").unwrap_err();
     }
 }

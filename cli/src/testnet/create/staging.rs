@@ -38,8 +38,8 @@ pub(super) fn move_into_place(testnet: &Testnet, staging: &Testnet) -> Result {
     let rename = |from: &Path, to: &Path| {
         fs::rename(from, to).map_err(|e| Failure::io("cannot move", from, &e))
     };
-    for member in staging.members()? {
-        rename(member.dir.path(), testnet.node_dir(&member.name).path())?;
+    for node in staging.nodes()? {
+        rename(node.dir.path(), testnet.node_dir(&node.name).path())?;
     }
     // An interrupted creation with other options may have left it.
     remove(&testnet.dir().join(SENTRIES_FILE))?;

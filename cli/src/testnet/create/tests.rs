@@ -19,7 +19,7 @@ fn one_validator() -> Plan {
     }
 }
 
-fn add(testnet: &Testnet, name: Option<&str>) -> Result<crate::testnet::Member> {
+fn add(testnet: &Testnet, name: Option<&str>) -> Result<crate::testnet::LocalNode> {
     add_node(testnet, name, Sync::default(), Default::default())
 }
 
@@ -30,10 +30,10 @@ fn a_testnet_is_created_once_and_then_resumed() {
     let chain = testnet.genesis().unwrap().chain_id();
     assert!(!ensure(&testnet, &Plan::default()).unwrap());
     assert_eq!(testnet.genesis().unwrap().chain_id(), chain);
-    let members = testnet.members().unwrap();
-    assert_eq!(members.len(), VALIDATORS);
-    for member in &members {
-        assert_eq!(member.dir.config().unwrap().p2p.peers.len(), VALIDATORS - 1);
+    let nodes = testnet.nodes().unwrap();
+    assert_eq!(nodes.len(), VALIDATORS);
+    for node in &nodes {
+        assert_eq!(node.dir.config().unwrap().p2p.peers.len(), VALIDATORS - 1);
     }
     let plan = Plan {
         validators: Some(5),
@@ -134,9 +134,9 @@ fn nodes_added_concurrently_get_distinct_names_and_ports() {
         network_config::reserved_ports(&testnet).unwrap().len(),
         2 * 7
     );
-    for member in testnet.members().unwrap() {
-        let peers = member.dir.config().unwrap().p2p.peers;
-        assert_eq!(peers.len(), 6, "{} knows all others", member.name);
+    for node in testnet.nodes().unwrap() {
+        let peers = node.dir.config().unwrap().p2p.peers;
+        assert_eq!(peers.len(), 6, "{} knows all others", node.name);
     }
 }
 
@@ -153,7 +153,7 @@ fn an_interrupted_creation_is_started_again() {
     fs::create_dir(testnet.staging().dir()).unwrap();
     fs::write(folder.path().join("genesis.json.new"), "{").unwrap();
     assert!(ensure(&testnet, &Plan::default()).unwrap());
-    assert_eq!(testnet.members().unwrap().len(), VALIDATORS);
+    assert_eq!(testnet.nodes().unwrap().len(), VALIDATORS);
 }
 
 #[test]
@@ -207,7 +207,7 @@ fn a_failed_fresh_start_deletes_nothing() {
     fs::create_dir(&stray).unwrap();
     assert_eq!(ensure(&testnet, &fresh).unwrap_err().code, "not_a_testnet");
     assert_eq!(testnet.genesis().unwrap().chain_id(), chain);
-    assert_eq!(testnet.members().unwrap().len(), 1);
+    assert_eq!(testnet.nodes().unwrap().len(), 1);
 
     fs::remove_dir(&stray).unwrap();
     assert!(ensure(&testnet, &fresh).unwrap());
@@ -226,8 +226,8 @@ fn a_node_with_only_a_key_gets_its_missing_files() {
     write_key(&dir.key_file(), &parse_key(&key).unwrap()).unwrap();
 
     assert!(!ensure(&testnet, &Plan::default()).unwrap());
-    let member = testnet.member("node3").unwrap();
-    let created = restore_missing_files(&testnet, &member).unwrap();
+    let node = testnet.node("node3").unwrap();
+    let created = restore_missing_files(&testnet, &node).unwrap();
     assert_eq!(created, ["genesis.json", "tintype.toml"]);
     network_config::update_peers(&testnet).unwrap();
     assert_eq!(dir.genesis().unwrap(), testnet.genesis().unwrap());
@@ -241,7 +241,7 @@ fn a_node_with_only_a_key_gets_its_missing_files() {
         "the node must know that it lost its voting history"
     );
     assert_eq!(fs::read(dir.key_file()).unwrap(), key);
-    assert!(restore_missing_files(&testnet, &member).unwrap().is_empty());
+    assert!(restore_missing_files(&testnet, &node).unwrap().is_empty());
 }
 
 #[test]

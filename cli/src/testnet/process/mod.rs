@@ -3,7 +3,7 @@
 //! Only the process that holds a folder's lock gets a signal, see
 //! [`node::config::NodeDir::process`].
 
-use super::{Member, Testnet, not_running};
+use super::{LocalNode, Testnet, not_running};
 use crate::failure::{Failure, Result};
 use node::{
     config::wait_for_ending_processes,
@@ -43,8 +43,8 @@ pub enum ProcessState {
     Stopped,
 }
 
-pub fn process_state(member: &Member) -> ProcessState {
-    match member.dir.process().map(Process::state) {
+pub fn process_state(node: &LocalNode) -> ProcessState {
+    match node.dir.process().map(Process::state) {
         None => ProcessState::Stopped,
         Some(Some(platform::ProcessState::Paused)) => ProcessState::Paused,
         Some(_) => ProcessState::Running,
@@ -63,28 +63,28 @@ pub fn is_detached(process: Process) -> bool {
 }
 
 /// Waits until nodes that were just killed have released their folders and ports.
-pub fn wait_for_killed(members: &[Member]) {
-    wait_for_ending_processes(members.iter().map(|member| &member.dir));
+pub fn wait_for_killed(nodes: &[LocalNode]) {
+    wait_for_ending_processes(nodes.iter().map(|node| &node.dir));
 }
 
 /// # Errors
 /// `already_running` if the node has a process.
-pub fn check_stopped(member: &Member) -> Result {
-    if member.dir.process().is_none() {
+pub fn check_stopped(node: &LocalNode) -> Result {
+    if node.dir.process().is_none() {
         return Ok(());
     }
-    let message = format!("{} is already running", member.name);
+    let message = format!("{} is already running", node.name);
     Err(Failure::failed("already_running", message))
 }
 
 /// Starts a node. With `launcher_lock`, the node stops when the lock on that file is released.
-pub fn spawn(member: &Member, launcher_lock: Option<&Path>) -> Result<Child> {
-    check_stopped(member)?;
-    let run_file = member.dir.run_file();
+pub fn spawn(node: &LocalNode, launcher_lock: Option<&Path>) -> Result<Child> {
+    check_stopped(node)?;
+    let run_file = node.dir.run_file();
     if run_file.exists() {
         fs::remove_file(&run_file).map_err(|e| Failure::io("cannot remove", &run_file, &e))?;
     }
-    let log_file = member.dir.log_file();
+    let log_file = node.dir.log_file();
     let open = || {
         let log = OpenOptions::new()
             .create(true)
@@ -104,13 +104,13 @@ pub fn spawn(member: &Member, launcher_lock: Option<&Path>) -> Result<Child> {
         path.canonicalize()
             .map_err(|e| Failure::io("cannot use", path, &e))
     };
-    let dir = real(member.dir.path())?;
+    let dir = real(node.dir.path())?;
     let mut command = Command::new(&program);
     command.arg("node").arg("--dir").arg(&dir);
     if let Some(launcher_lock) = launcher_lock {
         command.arg("--until-lock-freed").arg(real(launcher_lock)?);
     }
-    command.env(POOL_THREADS_VARIABLE, pool_threads(member).to_string());
+    command.env(POOL_THREADS_VARIABLE, pool_threads(node).to_string());
     // Its own process group, so that Ctrl-C in the terminal reaches only the launcher.
     command
         .env_remove("TINTYPE_DIR")
@@ -124,8 +124,8 @@ pub fn spawn(member: &Member, launcher_lock: Option<&Path>) -> Result<Child> {
 }
 
 /// The node's share of the machine's cores.
-pub fn pool_threads(member: &Member) -> usize {
-    pool_threads_among(nodes_on_machine(member) as usize)
+pub fn pool_threads(node: &LocalNode) -> usize {
+    pool_threads_among(nodes_on_machine(node) as usize)
 }
 
 /// Waits until a started node has bound its ports.
@@ -133,20 +133,20 @@ pub fn pool_threads(member: &Member) -> usize {
 /// # Errors
 /// `node_ended` with the end of its log if it stops instead; `timeout`.
 pub fn wait_started(
-    member: &Member,
+    node: &LocalNode,
     child: &mut Child,
     is_interrupted: &dyn Fn() -> bool,
 ) -> Result {
-    let name = &member.name;
+    let name = &node.name;
     let begun = Instant::now();
     // Reading a large genesis or manifest would delay every start.
-    let limit = LazyCell::new(|| with_genesis_time(START_TIMEOUT, member) + loading_time(member));
+    let limit = LazyCell::new(|| with_genesis_time(START_TIMEOUT, node) + loading_time(node));
     loop {
-        if member.dir.running().map(|info| info.pid) == Some(child.id()) {
+        if node.dir.running().map(|info| info.pid) == Some(child.id()) {
             return Ok(());
         }
         if let Ok(Some(status)) = child.try_wait() {
-            return Err(ended(member, &format!("failed to start ({status})")));
+            return Err(ended(node, &format!("failed to start ({status})")));
         }
         if is_interrupted() {
             return Err(interrupted());
@@ -160,10 +160,10 @@ pub fn wait_started(
 }
 
 /// The failure for a node whose process has ended, with the end of its log.
-pub fn ended(member: &Member, how: &str) -> Failure {
-    let name = &member.name;
-    let message = format!("{name} {how}: {}", log_end(member));
-    match is_disk_full(member) {
+pub fn ended(node: &LocalNode, how: &str) -> Failure {
+    let name = &node.name;
+    let message = format!("{name} {how}: {}", log_end(node));
+    match is_disk_full(node) {
         true => Failure::failed("disk_full", message)
             .help("the disk is full, and the log may be incomplete; free some disk space"),
         false => Failure::failed("node_ended", message)
@@ -172,33 +172,33 @@ pub fn ended(member: &Member, how: &str) -> Failure {
 }
 
 /// Fails if a node that was just started has ended at a limit on threads, which all nodes share.
-pub fn check_had_threads(started: &[Member]) -> Result {
+pub fn check_had_threads(started: &[LocalNode]) -> Result {
     let has_failed =
-        |member: &&Member| !member.dir.is_running() && log_end(member).contains(thread_limit::HELP);
+        |node: &&LocalNode| !node.dir.is_running() && log_end(node).contains(thread_limit::HELP);
     let failed = started.iter().find(has_failed);
-    failed.map_or(Ok(()), |member| Err(ended(member, "has exited")))
+    failed.map_or(Ok(()), |node| Err(ended(node, "has exited")))
 }
 
 /// Extends a timeout by the time that the node needs to create the generated records of its genesis, if there are any.
-pub fn with_genesis_time(limit: Duration, member: &Member) -> Duration {
-    let generated = member.dir.genesis().ok().and_then(|g| g.generated);
+pub fn with_genesis_time(limit: Duration, node: &LocalNode) -> Duration {
+    let generated = node.dir.genesis().ok().and_then(|g| g.generated);
     let count = generated.map_or(0, |g| g.count);
-    limit + Duration::from_secs(count / GENESIS_ENTRIES_PER_S) * nodes_on_machine(member)
+    limit + Duration::from_secs(count / GENESIS_ENTRIES_PER_S) * nodes_on_machine(node)
 }
 
 /// The time that a node may need to fill its scratch file from a snapshot.
-fn loading_time(member: &Member) -> Duration {
-    let stored = Inspector::new(&member.dir.snapshots()).manifests();
+fn loading_time(node: &LocalNode) -> Duration {
+    let stored = Inspector::new(&node.dir.snapshots()).manifests();
     let newest = stored.unwrap_or_default().manifests.pop();
     let bytes = newest.map_or(0, |manifest| manifest.memory_bytes_claimed());
-    Duration::from_secs(bytes / LOADED_BYTES_PER_S) * nodes_on_machine(member)
+    Duration::from_secs(bytes / LOADED_BYTES_PER_S) * nodes_on_machine(node)
 }
 
 /// All nodes of a testnet may do the same work at once, on the same cores and disk.
-fn nodes_on_machine(member: &Member) -> u32 {
-    let testnet = member.dir.path().parent().map(Testnet::at);
-    let members = testnet.and_then(|testnet| testnet.members().ok());
-    let count = members.and_then(|members| u32::try_from(members.len()).ok());
+fn nodes_on_machine(node: &LocalNode) -> u32 {
+    let testnet = node.dir.path().parent().map(Testnet::at);
+    let nodes = testnet.and_then(|testnet| testnet.nodes().ok());
+    let count = nodes.and_then(|nodes| u32::try_from(nodes.len()).ok());
     count.unwrap_or(1).max(1)
 }
 
@@ -211,14 +211,14 @@ pub fn interrupted() -> Failure {
     .help("run the same command again to resume")
 }
 
-fn is_disk_full(member: &Member) -> bool {
-    let disk = rustix::fs::statvfs(member.dir.path());
+fn is_disk_full(node: &LocalNode) -> bool {
+    let disk = rustix::fs::statvfs(node.dir.path());
     disk.is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) < DISK_FREE_MIN_BYTES)
-        || recovery::error::probe_disk_full(member.dir.path())
+        || recovery::error::probe_disk_full(node.dir.path())
 }
 
-fn log_end(member: &Member) -> String {
-    let end = tail(&member.dir.log_file(), 4096).map_or(Vec::new(), |(_, end)| end);
+fn log_end(node: &LocalNode) -> String {
+    let end = tail(&node.dir.log_file(), 4096).map_or(Vec::new(), |(_, end)| end);
     last_message(&String::from_utf8_lossy(&end)).unwrap_or_else(|| "its log is empty".into())
 }
 
@@ -251,9 +251,9 @@ pub fn tail(path: &Path, bytes: u64) -> std::io::Result<(fs::File, Vec<u8>)> {
     Ok((file, content))
 }
 
-pub fn signal(member: &Member, signal: Signal) -> Result<Process> {
-    let name = &member.name;
-    let process = member.dir.process().ok_or_else(|| not_running(name))?;
+pub fn signal(node: &LocalNode, signal: Signal) -> Result<Process> {
+    let name = &node.name;
+    let process = node.dir.process().ok_or_else(|| not_running(name))?;
     if process == Process::HIDDEN {
         return Err(
             Failure::failed("still_running", format!("{name} runs in another container"))
@@ -269,13 +269,13 @@ pub fn signal(member: &Member, signal: Signal) -> Result<Process> {
 
 /// Stops nodes gracefully. Nodes that are still running after [`STOP_TIMEOUT`], or when `kill_now` returns true, are killed. Returns the
 /// names of the nodes that were running.
-pub fn stop_all(members: &[Member], kill_now: &dyn Fn() -> bool) -> Vec<String> {
+pub fn stop_all(nodes: &[LocalNode], kill_now: &dyn Fn() -> bool) -> Vec<String> {
     let (mut names, mut left) = (Vec::new(), Vec::new());
-    for member in members {
-        let Some(process) = member.dir.process() else {
+    for node in nodes {
+        let Some(process) = node.dir.process() else {
             continue;
         };
-        names.push(member.name.clone());
+        names.push(node.name.clone());
         if process.signal(Signal::TERM).is_ok() {
             // A suspended process handles SIGTERM only after it is resumed.
             let _ = process.signal(Signal::CONT);
@@ -291,19 +291,19 @@ pub fn stop_all(members: &[Member], kill_now: &dyn Fn() -> bool) -> Vec<String> 
 }
 
 /// Kills a node like `kill -9`, and waits until its process is gone.
-pub fn kill(member: &Member) -> Result {
-    let process = signal(member, Signal::KILL)?;
+pub fn kill(node: &LocalNode) -> Result {
+    let process = signal(node, Signal::KILL)?;
     wait_ended(&mut vec![process], KILL_TIMEOUT, &|| false);
-    check_ended(std::slice::from_ref(member))
+    check_ended(std::slice::from_ref(node))
 }
 
 /// # Errors
 /// `still_running` if one of these nodes has a process although it was told to stop.
-pub fn check_ended(members: &[Member]) -> Result {
-    match members.iter().find(|m| m.dir.process().is_some()) {
-        Some(member) => Err(Failure::failed(
+pub fn check_ended(nodes: &[LocalNode]) -> Result {
+    match nodes.iter().find(|m| m.dir.process().is_some()) {
+        Some(node) => Err(Failure::failed(
             "still_running",
-            format!("cannot stop {}", member.name),
+            format!("cannot stop {}", node.name),
         )),
         None => Ok(()),
     }

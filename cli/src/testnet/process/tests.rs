@@ -31,7 +31,7 @@ fn the_time_for_a_genesis_grows_with_the_nodes_that_share_the_machine() {
             ..Plan::default()
         };
         ensure(&testnet, &plan).unwrap();
-        with_genesis_time(Duration::from_secs(60), &testnet.member("node0").unwrap()).as_secs()
+        with_genesis_time(Duration::from_secs(60), &testnet.node("node0").unwrap()).as_secs()
     };
     assert_eq!([limit(1), limit(4)], [70, 100]);
 }

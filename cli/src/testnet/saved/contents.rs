@@ -7,7 +7,7 @@ use super::{SavedTestnet, data};
 use crate::{
     failure::{Exit, Failure, Result},
     testnet::{
-        Member, Testnet,
+        LocalNode, Testnet,
         blocks::{HeldBlocks, header_at, last_block},
         layout::Layout,
     },
@@ -216,18 +216,18 @@ pub(super) fn check_quorum(testnet: &Testnet, folder: &Path) -> Result {
     let admitted = Contents::read(folder)?.and_then(|contents| contents.participants.members);
     let layout = Layout::of(testnet)?;
     // The approval that admits a new sentry would need the vote of the validator behind it.
-    let is_linked = |member: &Member| match (layout.sentry_of(&member.name), &admitted) {
+    let is_linked = |member: &LocalNode| match (layout.sentry_of(&member.name), &admitted) {
         (Some(sentry), Some(admitted)) => {
             (testnet.node_dir(sentry).key()).is_ok_and(|key| admitted.contains(&key.public_key()))
         }
         _ => true,
     };
     // A validator that has lost its write-ahead log waits for blocks of the others.
-    let may_vote = |member: &Member| {
+    let may_vote = |member: &LocalNode| {
         let copy = NodeDir::new(folder.join(&member.name));
         !copy.path().exists() || volume::content(&copy.wal()).is_ok_and(|files| !files.is_empty())
     };
-    let mut voters = testnet.members()?;
+    let mut voters = testnet.nodes()?;
     voters.retain(may_vote);
     let all_keys = own_keys(&voters);
     voters.retain(is_linked);
@@ -255,10 +255,10 @@ pub(super) fn check_quorum(testnet: &Testnet, folder: &Path) -> Result {
 }
 
 /// The keys with which these nodes vote. A signer's key is left out: its guard does not go back.
-pub fn own_keys(members: &[Member]) -> Vec<PublicKey> {
-    let own = |member: &Member| {
-        let key = member.dir.key().ok()?.public_key();
-        (member.dir.validator_key().ok()? == key).then_some(key)
+pub fn own_keys(nodes: &[LocalNode]) -> Vec<PublicKey> {
+    let own = |node: &LocalNode| {
+        let key = node.dir.key().ok()?.public_key();
+        (node.dir.validator_key().ok()? == key).then_some(key)
     };
-    members.iter().filter_map(own).collect()
+    nodes.iter().filter_map(own).collect()
 }

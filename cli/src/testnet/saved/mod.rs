@@ -18,7 +18,7 @@ mod contents;
 pub use contents::{Participants, next_validators, own_keys};
 
 use super::{
-    Member, Testnet, UNFINISHED_LOAD_FILE,
+    LocalNode, Testnet, UNFINISHED_LOAD_FILE,
     blocks::{header_at, last_block},
     copy::{copy, sync_tree},
     remove,
@@ -94,24 +94,24 @@ fn data(dir: &NodeDir) -> [PathBuf; 15] {
 /// If the name is invalid or in use, or if the disk fails.
 pub fn save(
     testnet: &Testnet,
-    members: &[Member],
+    nodes: &[LocalNode],
     running: Vec<String>,
     participants: Participants,
     name: &str,
 ) -> Result<SavedTestnet> {
     check_name(testnet, name)?;
-    let _locks = lock_nodes(members)?;
+    let _locks = lock_nodes(nodes)?;
     let folder = testnet.dir().join(SAVED);
     let target = folder.join(name);
     let incomplete = folder.join(INCOMPLETE);
     remove(&incomplete)?;
-    let copy_member = |member: &Member| {
-        let into = NodeDir::new(incomplete.join(&member.name));
+    let copy_node = |node: &LocalNode| {
+        let into = NodeDir::new(incomplete.join(&node.name));
         create_dir(into.path())?;
-        copy_data(&member.dir, &into)
+        copy_data(&node.dir, &into)
     };
-    members.par_iter().try_for_each(copy_member)?;
-    let last = members.iter().filter_map(|member| last_block(&member.dir));
+    nodes.par_iter().try_for_each(copy_node)?;
+    let last = nodes.iter().filter_map(|node| last_block(&node.dir));
     let last = last.map(|header| (header.height, header.state_root));
     let (height, root) = last.max().unwrap_or_default();
     let saved = SavedTestnet {
@@ -135,12 +135,12 @@ pub fn save(
 ///
 /// # Errors
 /// If a folder is in use, or is missing a volume.
-pub fn lock_nodes(members: &[Member]) -> Result<Vec<DirLock>> {
-    let lock = |member: &Member| {
-        member.dir.check_volumes()?;
-        Ok(DirLock::acquire(member.dir.path())?)
+pub fn lock_nodes(nodes: &[LocalNode]) -> Result<Vec<DirLock>> {
+    let lock = |node: &LocalNode| {
+        node.dir.check_volumes()?;
+        Ok(DirLock::acquire(node.dir.path())?)
     };
-    members.iter().map(lock).collect()
+    nodes.iter().map(lock).collect()
 }
 
 /// # Errors
@@ -205,40 +205,40 @@ pub(crate) fn discard_incomplete(testnet: &Testnet) {
 }
 
 /// Tells all nodes, which must be stopped, that all their blocks up to `now` may be abandoned.
-pub fn mark_load(chain_id: ChainId, members: &[Member], now: TimestampMs) -> Result {
-    let mut mark = newest_mark(chain_id, members)?.unwrap_or(LoadMark {
+pub fn mark_load(chain_id: ChainId, nodes: &[LocalNode], now: TimestampMs) -> Result {
+    let mut mark = newest_mark(chain_id, nodes)?.unwrap_or(LoadMark {
         chain_id,
         time: now,
         height: Height::GENESIS,
     });
     mark.time = mark.time.max(now);
-    for last in members.iter().filter_map(|member| last_block(&member.dir)) {
+    for last in nodes.iter().filter_map(|node| last_block(&node.dir)) {
         // An outside node may have seen the next block become final, and votes of the one after it.
         mark.time = mark.time.max(TimestampMs(last.time.0 + 1));
         mark.height = mark.height.max(last.height.after(2));
     }
-    write_marks(&mark, members)
+    write_marks(&mark, nodes)
 }
 
 /// Passes the mark of the last load on to nodes that were added or wiped since.
-pub(super) fn spread_mark(chain: ChainId, members: &[Member]) -> Result {
-    newest_mark(chain, members)?.map_or(Ok(()), |mark| write_marks(&mark, members))
+pub(super) fn spread_mark(chain: ChainId, nodes: &[LocalNode]) -> Result {
+    newest_mark(chain, nodes)?.map_or(Ok(()), |mark| write_marks(&mark, nodes))
 }
 
-fn newest_mark(chain: ChainId, members: &[Member]) -> Result<Option<LoadMark>> {
+fn newest_mark(chain: ChainId, nodes: &[LocalNode]) -> Result<Option<LoadMark>> {
     let mut marks = Vec::new();
-    for member in members {
-        marks.extend(member.dir.load_mark(chain)?);
+    for node in nodes {
+        marks.extend(node.dir.load_mark(chain)?);
     }
     Ok(marks
         .into_iter()
         .max_by_key(|mark| (mark.time, mark.height)))
 }
 
-fn write_marks(mark: &LoadMark, members: &[Member]) -> Result {
-    for member in members {
-        if member.dir.load_mark(mark.chain_id)? != Some(*mark) {
-            member.dir.write_load_mark(mark)?;
+fn write_marks(mark: &LoadMark, nodes: &[LocalNode]) -> Result {
+    for node in nodes {
+        if node.dir.load_mark(mark.chain_id)? != Some(*mark) {
+            node.dir.write_load_mark(mark)?;
         }
     }
     Ok(())
@@ -248,31 +248,31 @@ fn write_marks(mark: &LoadMark, members: &[Member]) -> Result {
 ///
 /// # Errors
 /// If a folder cannot be moved. Then some nodes have the old data and some the new, and none starts before another load.
-pub fn replace(testnet: &Testnet, members: &[Member], name: &str) -> Result {
+pub fn replace(testnet: &Testnet, nodes: &[LocalNode], name: &str) -> Result {
     let copies = testnet.dir().join(SAVED).join(INCOMPLETE);
     let unfinished = testnet.dir().join(UNFINISHED_LOAD_FILE);
     write_atomic(&unfinished, name.as_bytes())?;
     remove(&testnet.newest_block_file())?;
     // Its notes are about transactions that the loaded chain must not get.
     remove(&testnet.sending_dir())?;
-    for member in members {
-        remove(&Testnet::at(member.dir.path()).newest_block_file())?;
-        let copy = NodeDir::new(copies.join(&member.name));
+    for node in nodes {
+        remove(&Testnet::at(node.dir.path()).newest_block_file())?;
+        let copy = NodeDir::new(copies.join(&node.name));
         let is_newer = !copy.path().exists();
-        for (from, to) in data(&copy).iter().zip(data(&member.dir)) {
+        for (from, to) in data(&copy).iter().zip(data(&node.dir)) {
             volume::clear(&to)?;
             if from.exists() {
                 volume::move_to(from, &to)?;
             }
         }
-        for abandoned in earlier_logs::folders(&member.dir.ledger()) {
+        for abandoned in earlier_logs::folders(&node.dir.ledger()) {
             remove(&abandoned)?;
         }
-        copy_earlier_logs(&copy, &member.dir)?;
+        copy_earlier_logs(&copy, &node.dir)?;
         // This node joined after the save, so it has signed nothing on the loaded chain. Without a
         // write-ahead log it would skip some heights, which stops a chain that needs its vote.
         if is_newer {
-            Wal::create_never_signed(&member.dir.wal())?;
+            Wal::create_never_signed(&node.dir.wal())?;
         }
     }
     remove(&unfinished)?;
@@ -291,20 +291,18 @@ pub(super) fn refuse_unfinished_load(testnet: &Testnet) -> Result {
 }
 
 /// Removes each `sync.trust` whose block no node has. Its node would wait for that block, or reject the loaded chain.
-pub(crate) fn forget_abandoned_checkpoints(out: Output, members: &[Member]) -> Result {
-    for member in members {
+pub(crate) fn forget_abandoned_checkpoints(out: Output, nodes: &[LocalNode]) -> Result {
+    for node in nodes {
         // A node with a broken configuration reports that when it starts.
-        if let Ok(mut config) = member.dir.config()
+        if let Ok(mut config) = node.dir.config()
             && let Some(checkpoint) = config.sync.trust
-            && !members
-                .iter()
-                .any(|other| has_block(&other.dir, checkpoint))
+            && !nodes.iter().any(|other| has_block(&other.dir, checkpoint))
         {
             config.sync.trust = None;
-            member.dir.write_config(&config)?;
+            node.dir.write_config(&config)?;
             out.note(&format!(
                 "removed sync.trust from {}: no node has block {checkpoint} after the load",
-                member.name
+                node.name
             ));
         }
     }

@@ -81,7 +81,7 @@ pub(super) fn partition(context: &Context, args: &PartitionArgs) -> Result {
         sentries.retain(|sentry| !named.contains(sentry));
         group.extend(sentries);
     }
-    if partition.groups[0].len() == testnet.members()?.len() {
+    if partition.groups[0].len() == testnet.nodes()?.len() {
         return Err(Failure::usage("all nodes are in one group")
             .help("separate groups with a space, as in `node0,node1 node2,node3`"));
     }
@@ -166,7 +166,7 @@ pub(super) fn heal(context: &Context) -> Result {
             let note = "not all nodes have a new block yet; see `tintype testnet status`";
             context.out.note(&context.advice(note));
         } else {
-            status = settle(context.out, &testnet, &testnet.members()?)?;
+            status = settle(context.out, &testnet, &testnet.nodes()?)?;
         }
     } else if had_faults {
         status = settle(context.out, &testnet, &[])?;
@@ -185,7 +185,7 @@ pub(super) fn heal(context: &Context) -> Result {
 fn check_names(testnet: &Testnet, names: &[String]) -> Result {
     let mut seen = BTreeSet::new();
     for name in names {
-        testnet.member(name)?;
+        testnet.node(name)?;
         if !seen.insert(name) {
             return Err(
                 Failure::usage(format!("{name} is named twice")).help("name each node once")
@@ -222,7 +222,7 @@ pub(super) fn reaches_quorum_of_others(
     let running = Vec::from_iter(running.map(|node| node.name.as_str()));
     let reached = Layout::of(testnet)?.reached(name, &running, &partition);
     let mut power = Power(0);
-    for other in testnet.members()? {
+    for other in testnet.nodes()? {
         let votes = status.node(&other.name).is_some_and(|node| node.voting);
         if votes
             && other.name != name

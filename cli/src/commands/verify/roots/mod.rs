@@ -151,7 +151,7 @@ fn name_signers(context: &Context, selection: &Selection, roots: &mut Roots) {
 /// Whether more than one node is expected to have the whole state.
 fn has_several(selection: &Selection, roots: &Roots) -> bool {
     let follows_chain = |node: &&KnownNode| {
-        let config = node.member().and_then(|member| member.dir.config().ok());
+        let config = node.local().and_then(|member| member.dir.config().ok());
         let is_hidden = roots.others.iter().any(|other| other.name == node.name());
         !is_hidden && config.is_none_or(|config| config.sync.spaces.is_empty())
     };
