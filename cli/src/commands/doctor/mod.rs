@@ -94,6 +94,9 @@ pub fn run(context: &Context, strict: StrictArgs) -> Result {
     checks.extend(causes.checks);
     let differing = status.others.iter().filter(|other| other.verdict.differs());
     checks.extend(differing.map(|other| check_root(&other.name, &other.verdict)));
+    if checks.iter().all(|check| check.ok) {
+        checks.extend(unexplained_echoes(&status.nodes));
+    }
     let failed = checks.iter().filter(|check| !check.ok).count();
     // A node that is merely stopped fails only beside others that are not.
     let is_at_rest = |node: &NodeStatus| {
@@ -156,7 +159,14 @@ pub fn run(context: &Context, strict: StrictArgs) -> Result {
         .with_details(&document))
 }
 
-/// The rows are those of the `members`, whatever the state of `dir` around them.
+/// An echo is left to the row of the validator that it is about. That row has no fault while the
+/// validator catches up, but the chain still misses its votes.
+fn unexplained_echoes(nodes: &[NodeStatus]) -> Option<Check> {
+    let echo = nodes.iter().flat_map(|node| &node.echoes).next()?;
+    Some(Check::new("votes", Err((echo.to_string(), String::new()))))
+}
+
+/// The rows are those of the `nodes`, whatever the state of `dir` around them.
 fn survey(
     dir: &Home,
     chain: Option<ChainId>,
@@ -352,4 +362,22 @@ fn answer_checks(member: &LocalNode, node: &NodeStatus, causes: &Causes) -> Vec<
     let notices = node.notices.iter().cloned();
     checks.extend(notices.map(|notice| Check::of(member, NOTICE, Ok(notice))));
     checks
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use client::api::{Problem, ProblemKind};
+
+    #[test]
+    fn a_validator_that_others_miss_fails_although_its_own_row_has_no_fault() {
+        let mut node = NodeStatus::without_details("node0", State::Running, true);
+        assert!(unexplained_echoes(std::slice::from_ref(&node)).is_none());
+        node.echoes = vec![Problem::new(
+            ProblemKind::ValidatorAbsent,
+            "node3 is absent",
+        )];
+        let check = unexplained_echoes(&[node]).unwrap();
+        assert_eq!((check.ok, check.found.as_str()), (false, "node3 is absent"));
+    }
 }

@@ -171,7 +171,7 @@ fn problem_fields<S: Serializer>(problems: &[Problem], serializer: S) -> Result<
 
 impl NodeStatus {
     /// A node of which only the state is known.
-    pub(in crate::nodes) fn without_details(name: &str, state: State, validator: bool) -> Self {
+    pub(crate) fn without_details(name: &str, state: State, validator: bool) -> Self {
         Self {
             name: name.to_owned(),
             state,
