@@ -36,6 +36,8 @@ use node::config::keys_in;
 use serde_json::{Value, json};
 use std::time::Duration;
 
+/// The codes of a node that no longer has a transaction's block.
+const LACKS_BLOCK: [&str; 2] = ["not_found", "pruned"];
 const MOVEMENTS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// What a command needs to send any transaction.
@@ -218,9 +220,7 @@ impl<'a> Submission<'a> {
         lines.extend(movement_pairs(facts.movements.as_deref(), &names));
         let receipt = (use_programs(operations) && answer.height.is_some())
             .then(|| self.receipt(nodes, &answer));
-        if is_repeat
-            && matches!(&receipt, Some(Err(why)) if ["not_found", "pruned"].contains(&&*why.code))
-        {
+        if is_repeat && matches!(&receipt, Some(Err(why)) if LACKS_BLOCK.contains(&&*why.code)) {
             self.context.out.note(
                 "warning: no node has its block any more, so the program's result is not known",
             );
@@ -264,7 +264,19 @@ impl<'a> Submission<'a> {
                 found.ok_or_else(|| checker.invalid_answer("it has no receipt"))?;
             Ok((receipt, verified, verification_text(&checker, verified)))
         };
-        Ok(first_valid_answer(nodes.in_order(), ask)?)
+        let mut absence = None;
+        let found = first_valid_answer(nodes.in_order(), |node| {
+            ask(node).inspect_err(|error: &client::Error| {
+                if LACKS_BLOCK.contains(&&*error.code) {
+                    absence = Some(error.clone());
+                }
+            })
+        });
+        // A remote that is down must not hide that the running nodes have pruned the block.
+        found.map_err(|error| match absence {
+            Some(absence) if error.code == "unreachable" => absence.into(),
+            _ => error.into(),
+        })
     }
 }
 
