@@ -21,8 +21,6 @@ const HEARTBEATS_CACHED: usize = 6;
 const HEARTBEATS_ANNOUNCED: usize = 3;
 /// The most peers that get a forwarded message without being named. Strangers fill every slot.
 const MESH_PEERS_MAX: usize = 8;
-/// The maximum time for a verdict on a gossip message. A later verdict has no effect.
-pub const VERDICT_TIMEOUT: Duration = Duration::from_secs(HEARTBEATS_CACHED as u64);
 /// How long duplicates of a message are recognised. This is longer than messages are announced. It is shorter than
 /// libp2p's default of a minute, because the ids of all messages of this time are kept in memory.
 pub const DUPLICATE_CACHE_TIME: Duration = Duration::from_secs(15);

@@ -18,7 +18,7 @@
 //!   [`Event::Delivered`], and are never forwarded. [`Network::links`] lists who has a stream.
 //!   They also carry envelopes in pieces, and probes that the peer acknowledges ([`Network::send_bulk`]).
 //! - **Gossip** carries attestations, under the same limits. One goes to all peers of its author. Each node that
-//!   accepts it within [`VERDICT_TIMEOUT`] forwards it to its mesh, and to the peers that it names
+//!   accepts it within six seconds forwards it to its mesh, and to the peers that it names
 //!   ([`Network::accept_and_forward`]). The same content is delivered only once within about
 //!   [`DUPLICATE_CACHE_TIME`]. Payloads carry the signatures of their authors, so gossip adds none.
 //! - **Requests** end exactly once, with an answer or a [`RequestError`]. They time out if the peer is silent or sends
@@ -92,7 +92,7 @@ pub use error::{Error, PublishError, RequestError};
 pub use event::{Event, Reply};
 pub use faults::Fault;
 pub use frames::{REQUEST_BYTES_MAX, RESPONSE_BYTES_MAX};
-pub use gossip::{DUPLICATE_CACHE_TIME, VERDICT_TIMEOUT};
+pub use gossip::DUPLICATE_CACHE_TIME;
 pub use handle::{Network, Publication};
 pub use host::{HostAddresses, IpVersion};
 pub use libp2p::Multiaddr;

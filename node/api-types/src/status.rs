@@ -84,7 +84,7 @@ pub struct Status {
     pub spaces: Vec<String>,
     #[serde(flatten)]
     pub absence: Absence,
-    /// The time on the node's clock, in milliseconds since 1970. Older programs do not give it.
+    /// The time on the node's clock, in milliseconds since 1970.
     #[serde(default)]
     pub clock: Option<TimestampMs>,
     /// Number of transactions in the last block that somebody has sent: all but reports of nodes

@@ -24,9 +24,6 @@ pub enum ManifestError {
     /// It is not the requested manifest.
     #[error("the manifest has id {found}, expected {expected}")]
     WrongId { found: Hash, expected: Hash },
-    /// The trusted genesis has no usable validator set.
-    #[error("the genesis cannot be used: {0}")]
-    Trusted(String),
     /// The header cannot be verified.
     #[error(transparent)]
     Light(#[from] LightError),

@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 use std::{
     collections::BTreeMap,
     fmt,
-    panic::AssertUnwindSafe,
     sync::{Arc, Mutex, PoisonError},
     time::SystemTime,
 };
@@ -39,8 +38,7 @@ pub struct Credentials {
 
 /// What signs a [`KeyToken`] for each request.
 pub(super) struct NodeKey {
-    // Released programs may rely on `Credentials` being unwind-safe.
-    pub key: AssertUnwindSafe<SecretKey>,
+    pub key: SecretKey,
     pub chain: ChainId,
     pub receiver: PublicKey,
 }
@@ -128,7 +126,6 @@ impl Client {
     /// the host could name another node, and then use the proof there.
     #[must_use]
     pub fn with_node_key(mut self, key: SecretKey, chain: ChainId, receiver: PublicKey) -> Self {
-        let key = AssertUnwindSafe(key);
         self.credentials.node_key = Some(Arc::new(NodeKey {
             key,
             chain,
