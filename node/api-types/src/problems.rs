@@ -1,6 +1,5 @@
 //! What is wrong with a node or its chain. People read a problem's message, and programs its kind.
 
-use crate::{RemedyKind, Status};
 use ledger::{hash::Address, units::Height};
 use serde::{Deserialize, Serialize};
 
@@ -78,34 +77,5 @@ impl Problem {
 impl std::fmt::Display for Problem {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&self.message)
-    }
-}
-
-impl Status {
-    pub fn advises(&self, kind: RemedyKind) -> bool {
-        self.remedies.iter().any(|remedy| remedy.kind == kind)
-    }
-
-    /// The problems with their kinds. Release 0.1.7 sends none, but a problem of the node itself
-    /// always has a remedy. So if all remedies are for other validators, all problems are reports
-    /// about them. The explorer has the same rule.
-    pub fn typed_problems(&self) -> Vec<Problem> {
-        use RemedyKind::{FindDiverged, StartValidators, UpdateProgram};
-        if !self.problem_details.is_empty() {
-            return self.problem_details.clone();
-        }
-        let only_reports = self.stands_still_seconds.is_none()
-            && (self.remedies.iter()).all(|one| matches!(one.kind, FindDiverged | StartValidators));
-        let misses_votes = self.absence.absent_validators.iter().flatten().count() > 0;
-        let kind = if self.advises(UpdateProgram) {
-            ProblemKind::NeedsUpgrade
-        } else if only_reports && self.advises(FindDiverged) {
-            ProblemKind::RootDiffers
-        } else if only_reports && self.advises(StartValidators) && misses_votes {
-            ProblemKind::ValidatorAbsent
-        } else {
-            ProblemKind::Unknown
-        };
-        Vec::from_iter(self.problems.iter().map(|text| Problem::new(kind, text)))
     }
 }

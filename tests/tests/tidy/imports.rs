@@ -15,7 +15,7 @@ const COMMANDS: &str = "cli/src/commands";
 const ORDERS: [(&str, &str); 10] = [
     (
         "ledger/src",
-        "test_engine > test_chain > {cursor, light, scratch_folder} > state > {block, envelope, movement, reference, upgrade} > meaning > {fees, hashed_report, program, validator_change} > transaction > {certificate, picture} > genesis > {members, validators} > {keys, store}",
+        "{schema, test_engine} > test_chain > {cursor, light, scratch_folder} > state > {block, envelope, movement, reference, upgrade} > meaning > {fees, hashed_report, program, validator_change} > transaction > {certificate, picture} > genesis > {members, validators} > {keys, store}",
     ),
     (
         "snapshot/src",
