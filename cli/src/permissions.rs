@@ -48,10 +48,11 @@ const NODE_DATA: [&str; 21] = [
     ORIGINALS,
 ];
 /// The same for a backup.
-const BACKUP_DATA: [&str; 8] = [
+const BACKUP_DATA: [&str; 9] = [
     "blocks",
     "start",
     "older",
+    "older-record",
     "manifests",
     "chunks",
     "pictures",

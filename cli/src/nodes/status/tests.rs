@@ -18,6 +18,8 @@ use ledger::{
 };
 use serde_json::json;
 
+type Change = fn(&mut NodeStatus);
+
 fn key(index: u8) -> PublicKey {
     SecretKey::from_seed([index; 32]).public_key()
 }
@@ -164,7 +166,7 @@ fn a_hidden_api_and_a_stopped_spare_do_not_lower_the_tolerance() {
 
 #[test]
 fn one_failed_validator_has_one_remedy_and_the_others_have_none() {
-    let table: [(fn(&mut NodeStatus), RemedyKind); 4] = [
+    let table: [(Change, RemedyKind); 4] = [
         (stop, Start),
         (wipe, VoteFrom),
         (diverge, Restart),
@@ -212,7 +214,7 @@ fn a_stopped_sentry_explains_its_validator() {
 
 #[test]
 fn a_node_without_kinds_is_judged_by_its_remedies() {
-    let table: [(fn(&mut NodeStatus), &[RemedyKind], usize, usize); 3] = [
+    let table: [(Change, &[RemedyKind], usize, usize); 3] = [
         (stop, &[StartValidators], 0, 1),
         (diverge, &[FindDiverged, StartValidators], 0, 1),
         (stop, &[FreeSpace, StartValidators], 1, 2),

@@ -256,7 +256,7 @@ fn undone_alarm(api: &Api, first: Height) -> Option<Bytes> {
         .find(|range| (*range.start()..=range.end().after(UNKNOWN_BLOCKS_MAX)).contains(&height))?;
     let from = undone.start();
     let to = undone.end();
-    text::encode(types::Event::Alarm(types::Alarm {
+    text::encode(&types::Event::Alarm(types::Alarm {
         alarm: types::Alarm::BLOCKS_UNDONE.into(),
         height,
         message: format!(
@@ -315,7 +315,7 @@ impl Listener {
     /// Returns the event if the client gets it now. A block that must be read from the log first comes in the next turn of [`next`](Self::next).
     fn select(&mut self, event: types::Event) -> Option<Bytes> {
         let types::Event::Block(block) = &event else {
-            return (!self.filter.has_filter()).then(|| text::encode(event))?;
+            return (!self.filter.has_filter()).then(|| text::encode(&event))?;
         };
         let height = block.height;
         if height < self.next {
@@ -327,7 +327,7 @@ impl Listener {
         }
         self.next = height.next();
         let encode =
-            || text::encode(event).inspect(|text| self.recent.add_bytes(height, text.len()));
+            || text::encode(&event).inspect(|text| self.recent.add_bytes(height, text.len()));
         self.recent.get(height).plain.get_or_init(encode).clone()
     }
 
@@ -353,7 +353,7 @@ impl Listener {
         let _permit = api.limits.replays.acquire().await;
         api.read(move |node| {
             let event = block.event(node, &selected, has_details);
-            Ok(text::encode(types::Event::Block(event)))
+            Ok(text::encode(&types::Event::Block(event)))
         })
         .await
     }

@@ -12,15 +12,12 @@ pub(super) fn only_id(height: Height) -> Bytes {
     format!("id: {height}\n\n").into()
 }
 
-pub(super) fn encode(event: types::Event) -> Option<Bytes> {
-    let id = match &event {
+pub(super) fn encode(event: &types::Event) -> Option<Bytes> {
+    let id = match event {
         types::Event::Block(block) => Some(block.height),
         _ => None,
     };
-    encode_as(event.name(), id, &event)
-}
-
-fn encode_as(name: &str, id: Option<Height>, event: &impl serde::Serialize) -> Option<Bytes> {
+    let name = event.name();
     let data = serde_json::to_string(event);
     let data = data.inspect_err(|error| tracing::warn!(target: "node::api::events", %error, name, "failed to encode an event"));
     let id = id.map_or_else(String::new, |height| format!("id: {height}\n"));
