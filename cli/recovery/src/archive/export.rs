@@ -15,7 +15,7 @@ use crate::{
     trust::{check_same_chain, newer_snapshot},
 };
 use client::{Error, Result};
-use ledger::{hash::ChainId, store::disk};
+use ledger::{hash::ChainId, store::disk, units::Height};
 use snapshot::{
     archive::{ArchiveError, ArchiveWriter, Section, UnverifiedArchive},
     manifest::Manifest,
@@ -48,10 +48,20 @@ pub struct Exporter<'a> {
 impl Exporter<'_> {
     /// Returns `None` if the folder has this export already. A failure leaves no partial snapshot.
     pub fn export(&self, source: &mut NodeSnapshot) -> Result<Option<ArchiveReport>> {
+        self.export_after(source, &|_| ())
+    }
+
+    /// Like [`Self::export`]. Before it writes, it calls `wait` with the height of the block that
+    /// certifies the picture.
+    pub fn export_after(
+        &self,
+        source: &mut NodeSnapshot,
+        wait: &dyn Fn(Height),
+    ) -> Result<Option<ArchiveReport>> {
         let height = source.manifest.height();
         let path = match &self.to {
             Destination::Objects(place) => {
-                return self.export_with(source, |source, supplement, advance| {
+                return self.export_with(source, wait, |source, supplement, advance| {
                     let uploaded =
                         BucketSnapshot::export(place, source, supplement, self.force, advance)?;
                     Ok(ArchiveReport::of_upload(
@@ -70,7 +80,7 @@ impl Exporter<'_> {
             return Ok(None);
         }
         let mut output = AtomicFile::create(&path, self.force, self.observer)?;
-        self.export_with(source, |source, supplement, advance| {
+        self.export_with(source, wait, |source, supplement, advance| {
             let bytes = write(source, supplement, output.file(), &path, advance)?;
             output.commit()?;
             Ok(ArchiveReport::of(
@@ -84,11 +94,15 @@ impl Exporter<'_> {
     fn export_with(
         &self,
         source: &mut NodeSnapshot,
+        wait: &dyn Fn(Height),
         store: impl FnOnce(&NodeSnapshot, Option<&Supplement>, &dyn Fn(u64)) -> Result<ArchiveReport>,
     ) -> Result<Option<ArchiveReport>> {
         let supplement = collect(source, self.observer)?;
         let found = Completeness::of(source.manifest.header(), supplement.as_ref());
         let complete = (self.judge)(&found)?;
+        if let Some(supplement) = &supplement {
+            wait(supplement.certified_at());
+        }
         let blocks_behind = source.blocks_behind()?;
         let advance = self.observer.progress(source.manifest.totals().bytes);
         let stored = store(source, supplement.as_ref(), &*advance)?;

@@ -117,7 +117,8 @@ impl Backup<'_> {
         self.exporter.to.prepare(chain_of(&(self.nodes)()?)?)?;
         let mut cursor = ExportCursor::default();
         self.export(&mut self.first_snapshot(first, &cursor)?, &mut cursor)?;
-        self.export_until(&AtomicBool::new(false), &mut cursor, &|_| Ok(()), None)
+        let export = |source: &mut NodeSnapshot| self.exporter.export(source);
+        self.export_until(&AtomicBool::new(false), &mut cursor, &export, None)
             .map_err(|failure| {
                 failure.help("keep these exports, and start again with a new folder or prefix")
             })
@@ -187,24 +188,29 @@ impl Backup<'_> {
         older: &mut OlderBlocks<'_>,
     ) -> Result {
         let (stop, stored) = (AtomicBool::new(false), AtomicU64::new(0));
-        let fits_blocks = |header: &Header| {
+        let await_block = |height: Height| {
             let deadline = Instant::now() + BLOCKS_TIMEOUT;
-            while stored.load(Relaxed) < header.height.0
+            while stored.load(Relaxed) < height.0
                 && Instant::now() < deadline
                 && !stop.load(Relaxed)
             {
                 sleep(BLOCK_POLL);
             }
-            match stop.load(Relaxed)
+        };
+        let export = |source: &mut NodeSnapshot| {
+            let header = source.manifest.header();
+            await_block(header.height);
+            if stop.load(Relaxed)
                 || stored_header(place, header.height)?.is_some_and(|own| own != *header)
             {
-                true => Err(forked(header.height, &place.name(), "the node")),
-                false => Ok(()),
+                return Err(forked(header.height, &place.name(), "the node"));
             }
+            // A picture that is ahead of the blocks would make the backup count as incomplete.
+            self.exporter.export_after(source, &await_block)
         };
         thread::scope(|scope| {
             let exports = scope.spawn(|| {
-                let ended = self.export_until(&stop, cursor, &fits_blocks, Some(older));
+                let ended = self.export_until(&stop, cursor, &export, Some(older));
                 stop.store(true, Relaxed);
                 ended
             });
@@ -337,7 +343,7 @@ impl Backup<'_> {
         &self,
         stop: &AtomicBool,
         cursor: &mut ExportCursor,
-        check: &dyn Fn(&Header) -> Result,
+        export: &dyn Fn(&mut NodeSnapshot) -> Result<Option<ArchiveReport>>,
         mut older: Option<&mut OlderBlocks<'_>>,
     ) -> Result {
         let export_newest = |cursor: &mut ExportCursor| {
@@ -352,8 +358,8 @@ impl Backup<'_> {
                 return Ok(());
             };
             let mut source = NodeSnapshot::open(nodes, height, &self.trust, &cursor.known)?;
-            check(source.manifest.header())?;
-            self.export(&mut source, cursor)
+            let report = export(&mut source)?;
+            self.exported(report.as_ref(), &source, cursor)
         };
         let mut reported = None;
         while !stop.load(Relaxed) {
