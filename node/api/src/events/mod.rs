@@ -281,7 +281,7 @@ impl Listener {
                 event.or_else(|| needs_id.then(|| text::only_id(height)))
             } else {
                 let event = self.receive().await?;
-                self.select(event)
+                self.select(&event)
             };
             if event.is_some() {
                 return event;
@@ -313,9 +313,9 @@ impl Listener {
     }
 
     /// Returns the event if the client gets it now. A block that must be read from the log first comes in the next turn of [`next`](Self::next).
-    fn select(&mut self, event: types::Event) -> Option<Bytes> {
-        let types::Event::Block(block) = &event else {
-            return (!self.filter.has_filter()).then(|| text::encode(&event))?;
+    fn select(&mut self, event: &types::Event) -> Option<Bytes> {
+        let types::Event::Block(block) = event else {
+            return (!self.filter.has_filter()).then(|| text::encode(event))?;
         };
         let height = block.height;
         if height < self.next {
@@ -327,7 +327,7 @@ impl Listener {
         }
         self.next = height.next();
         let encode =
-            || text::encode(&event).inspect(|text| self.recent.add_bytes(height, text.len()));
+            || text::encode(event).inspect(|text| self.recent.add_bytes(height, text.len()));
         self.recent.get(height).plain.get_or_init(encode).clone()
     }
 
