@@ -348,3 +348,8 @@ class Network:
         node.admit_apps(self.program)
         for desk in self._desks_of(node):
             add_remote(self.program, node.name, node.url, desk)
+        if self.is_testnet and not node.is_in_testnet:
+            # Commands in the testnet's folder may name this node by its URL.
+            file = self.home / "credentials.json"
+            known = json.loads(file.read_text()) if file.exists() else {}
+            file.write_text(json.dumps(known | {node.url: {"token": APP_TOKEN}}))

@@ -38,7 +38,8 @@ def has_transaction(node: Node, id: object) -> bool:
 
 def judge_file_of_transaction(world: World, saved: Any) -> None:
     """It proves one transaction by its path, and fails with any other outcome."""
-    unproven = saved.keys() & {"block", "message", "movements", "fee"}
+    # A program's receipt proves the fee.
+    unproven = saved.keys() & {"block", "message", "movements", *["fee"] * ("receipt" not in saved)}
     expect("inclusion" in saved and not unproven, Promise.READ, f"a saved transaction has the fields {list(saved)}")
     outcome = "insufficient_balance" if saved["inclusion"]["outcome"] == "applied" else "applied"
     file = world.new_folder("forgery")
