@@ -192,7 +192,7 @@ fn survey(
         is_patient: true,
     };
     let mut faults = folders.iter().map(FolderChecks::faults);
-    survey.take(|_, _| faults.next().unwrap_or_default())
+    survey.run(|_, _| faults.next().unwrap_or_default())
 }
 
 fn uncertified_roots(context: &Context, nodes: &[NodeStatus]) -> Option<Failure> {

@@ -99,7 +99,7 @@ impl Poller {
             },
             is_patient: self.is_patient,
         };
-        let mut status = survey.take_with(&mut self.clients, |known, state| {
+        let mut status = survey.run_with(&mut self.clients, |known, state| {
             self.folders.faults(known, state, self.is_patient)
         });
         if self.given.is_none() {

@@ -39,14 +39,14 @@ pub struct Survey<'a> {
 
 impl Survey<'_> {
     /// `folder_faults` returns what is wrong with the folder of a node, if that is on this machine.
-    pub fn take(
+    pub fn run(
         &self,
         folder_faults: impl FnMut(&KnownNode, State) -> Vec<FolderFault>,
     ) -> NetworkStatus {
-        self.take_with(&mut OpenClients::new(), folder_faults)
+        self.run_with(&mut OpenClients::new(), folder_faults)
     }
 
-    pub(super) fn take_with(
+    pub(super) fn run_with(
         &self,
         clients: &mut OpenClients,
         mut folder_faults: impl FnMut(&KnownNode, State) -> Vec<FolderFault>,

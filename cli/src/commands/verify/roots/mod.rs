@@ -100,7 +100,7 @@ fn compare_nodes(
         },
         is_patient: true,
     };
-    let status = survey.take(|_, _| Vec::new());
+    let status = survey.run(|_, _| Vec::new());
     roots::of_survey(&status, selection, options.height.is_some())
 }
 
