@@ -84,15 +84,15 @@ pub(super) fn streams_max() -> u64 {
 /// The limits that all requests share.
 pub(super) struct Limits {
     requests: Arc<Semaphore>,
-    /// Concurrent requests by client. Entries of clients without requests are removed.
-    clients: Mutex<HashMap<IpAddr, Weak<Semaphore>>>,
+    client_requests: ClientSemaphores,
     probes: Arc<Semaphore>,
     pub waits: Arc<SlotPool>,
     pub streams: Arc<SlotPool>,
     pub unsent_events: Arc<SlotPool>,
     pub snapshots: Arc<Semaphore>,
     pub replays: Arc<Semaphore>,
-    pub openings: Arc<Semaphore>,
+    openings: Arc<Semaphore>,
+    client_openings: ClientSemaphores,
     pub programs: Arc<Semaphore>,
     bodies: Arc<SlotPool>,
     short_bodies: Arc<SlotPool>,
@@ -103,7 +103,7 @@ impl Default for Limits {
         let semaphore = |permits| Arc::new(Semaphore::new(permits));
         Self {
             requests: semaphore(REQUESTS_MAX),
-            clients: Mutex::default(),
+            client_requests: ClientSemaphores::new(CLIENT_REQUESTS_MAX),
             probes: semaphore(PROBES_MAX),
             waits: SlotPool::new(WAITS_MAX),
             streams: SlotPool::new(streams_max()),
@@ -111,6 +111,7 @@ impl Default for Limits {
             snapshots: semaphore(SNAPSHOTS_MAX),
             replays: semaphore(REPLAYS_MAX),
             openings: semaphore(OPENINGS_MAX),
+            client_openings: ClientSemaphores::new(OPENINGS_MAX),
             programs: semaphore(PROGRAMS_MAX),
             bodies: SlotPool::new(BODIES_BYTES_MAX),
             short_bodies: SlotPool::new(SHORT_BODIES_BYTES_MAX),
@@ -135,18 +136,38 @@ impl Limits {
 
     /// Waits until the client has few enough requests in progress, and then until the node has.
     pub(super) async fn begin_request(&self, client: IpAddr) -> [Option<OwnedSemaphorePermit>; 2] {
-        let semaphore = self.client_semaphore(client);
+        let semaphore = self.client_requests.of(client);
         let own = semaphore.acquire_owned().await.ok();
         [own, self.requests.clone().acquire_owned().await.ok()]
     }
 
-    fn client_semaphore(&self, client: IpAddr) -> Arc<Semaphore> {
+    /// The same for a new event stream. A client's burst waits in its own queue, so that it does
+    /// not delay the streams of others.
+    pub(super) async fn begin_opening(&self, client: IpAddr) -> [Option<OwnedSemaphorePermit>; 2] {
+        let own = self.client_openings.of(client).acquire_owned().await.ok();
+        [own, self.openings.clone().acquire_owned().await.ok()]
+    }
+}
+
+/// A semaphore for each client. Those that are not in use are removed.
+struct ClientSemaphores {
+    permits: usize,
+    clients: Mutex<HashMap<IpAddr, Weak<Semaphore>>>,
+}
+
+impl ClientSemaphores {
+    fn new(permits: usize) -> Self {
+        let clients = Mutex::default();
+        Self { permits, clients }
+    }
+
+    fn of(&self, client: IpAddr) -> Arc<Semaphore> {
         let mut clients = self.clients.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(semaphore) = clients.get(&client).and_then(Weak::upgrade) {
             return semaphore;
         }
         clients.retain(|_, semaphore| semaphore.strong_count() > 0);
-        let semaphore = Arc::new(Semaphore::new(CLIENT_REQUESTS_MAX));
+        let semaphore = Arc::new(Semaphore::new(self.permits));
         clients.insert(client, Arc::downgrade(&semaphore));
         semaphore
     }

@@ -33,7 +33,7 @@ use axum::{
     response::IntoResponse,
 };
 use filter::{Filter, IndexedBlock};
-use futures_util::{StreamExt, future::Either, stream};
+use futures_util::{StreamExt, stream};
 use ledger::units::Height;
 use recent::RecentBlocks;
 use std::{convert::Infallible, sync::Arc, time::Duration};
@@ -145,8 +145,8 @@ pub(super) async fn events(
     };
     let (next, newest) = {
         let _permits = match start {
-            StreamStart::Next => Either::Left(api.limits.openings.acquire().await),
-            _ => Either::Right(api.limits.begin_request(client.address).await),
+            StreamStart::Next => api.limits.begin_opening(client.address).await,
+            _ => api.limits.begin_request(client.address).await,
         };
         api.read(move |node| start.resolve(node)).await?
     };
