@@ -24,6 +24,16 @@ pub fn restrict_umask() {
     umask(users | Mode::RWXO);
 }
 
+/// Runs `start` with the umask that the user has set, so that a command of theirs inherits that one.
+pub fn with_users_umask<T>(start: impl FnOnce() -> T) -> T {
+    let restricted = USERS_UMASK.get().map(|users| umask(*users));
+    let started = start();
+    if let Some(restricted) = restricted {
+        umask(restricted);
+    }
+    started
+}
+
 /// Replaces a file that is meant to be handed on, such as a genesis.
 pub fn write_public(file: &Path, bytes: &[u8]) -> Result {
     write_atomic(file, bytes)?;

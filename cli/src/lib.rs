@@ -27,6 +27,7 @@ pub mod log;
 mod names;
 pub mod nodes;
 pub mod output;
+mod parameters;
 mod permissions;
 mod sending;
 mod setup;
@@ -48,7 +49,10 @@ pub fn main() -> ExitCode {
     let arguments: Vec<std::ffi::OsString> = std::env::args_os().collect();
     let cli = match Cli::read(&arguments) {
         Ok(cli) => cli,
-        Err(error) => return print_parse_result(&error, arguments.iter().any(|a| a == "--json")),
+        Err(error) => {
+            let mut own = arguments.iter().take_while(|word| *word != "--");
+            return print_parse_result(&error, own.any(|word| word == "--json"));
+        }
     };
     let context = cli.context();
     if let commands::Command::Node(args) = &cli.command {

@@ -4,6 +4,7 @@ import shutil
 from copy import copy
 from dataclasses import replace
 
+from injected_faults import inject
 from layouts import complete_layout
 from nodes import APP_TOKEN, command, succeed
 from operating import dismiss
@@ -37,12 +38,16 @@ def save(world: World) -> None:
     root = world.chain.blocks[saved["height"]].header.state_root
     expect(saved["root"] == root, Promise.READ, f"the copy has the root {saved['root']}, and not {root}")
     orders = [replace(order, accepted=copy(order.accepted)) for order in world.orders.all]
-    world.kept["saved"] = (name, saved["height"], orders)
+    world.kept["saved"] = (name, saved["height"], orders, saved["running"])
 
 
 @step(4, lambda world: can_copy(world) and "saved" in world.kept)
 def load(world: World) -> None:
-    (name, height, orders), net = world.kept["saved"], world.net
+    go_back(world)
+
+
+def go_back(world: World) -> None:
+    (name, height, orders, running), net = world.kept["saved"], world.net
     world.close_libraries()
     world.note(f"testnet load {name}")
     outside = [node for node in net.nodes if not node.is_in_testnet]
@@ -57,6 +62,10 @@ def load(world: World) -> None:
     if code != 0:
         expect(outside, Promise.LOAD, f"`load` fails: {answer}")
         return
+    status = succeed(world.program, "testnet", "status", "--dir", net.home)
+    expect(not status["faults"], Promise.LOAD, f"`load` has left the faults {status['faults']}")
+    down = [one["name"] for one in status["nodes"] if one["name"] in running and one["state"] in ("stopped", "paused")]
+    expect(not down, Promise.LOAD, f"{down} ran when the copy was saved, and not after `load`")
     world.orders.abandoned += world.orders.all[len(orders) :]
     world.orders.all = [replace(order, accepted=copy(order.accepted)) for order in orders]
     world.orders.go_back(height)
@@ -72,6 +81,24 @@ def load(world: World) -> None:
             # After a rollback, validators do sign heights again, and this node has seen both branches.
             shutil.rmtree(node.folder / "evidence", ignore_errors=True)
     complete_layout(world)
+
+
+def can_reset(world: World) -> bool:
+    """`load` may refuse if a node is outside the testnet, which would leave the faults in place."""
+    return "saved" in world.kept and world.is_calm() and all(node.is_in_testnet for node in world.net.nodes)
+
+
+@step(3, lambda world: can_copy(world) and can_reset(world))
+def reset(world: World) -> None:
+    """A test leaves any faults behind, and one `load` ends them all."""
+    random, net = world.random, world.net
+    world.close_libraries()
+    if len(net.nodes) > 1:
+        inject(world, "link", "--delay", "20ms")
+        inject(world, "partition", random.choice(net.outermost()).name)
+    for node in random.sample(net.nodes, random.randint(1, len(net.nodes))):
+        inject(world, random.choice(("kill", "pause")), node.name)
+    go_back(world)
 
 
 @step(1, lambda world: world.is_calm())

@@ -15,7 +15,7 @@ use crate::{
         accounts_file::{self, AccountOptions},
         new_node::NodeIdentity,
     },
-    testnet::create::now,
+    testnet::{create::now, seeded},
 };
 use clap::Args;
 use ledger::{
@@ -32,7 +32,7 @@ use node::config::{NodeDir, is_stdin};
 use recovery::files::input;
 use serde_json::json;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fmt::Display,
     path::{Path, PathBuf},
 };
@@ -148,6 +148,7 @@ pub fn run(context: &Context, args: &GenesisArgs) -> Result {
             .help("leave out --protocol, or pass --open to let any node copy the chain"));
     }
     genesis.check().map_err(|e| Failure::usage(e.to_string()))?;
+    refuse_seeded(context, &genesis)?;
     let nodes = args.validators.iter().chain(&args.members);
     let folders = nodes.filter(|text| Path::new(text).is_dir());
     let mut files: Vec<PathBuf> = folders.map(|f| NodeDir::new(f).genesis_file()).collect();
@@ -174,6 +175,22 @@ pub fn run(context: &Context, args: &GenesisArgs) -> Result {
     }
     print(context, &genesis, &files);
     Ok(())
+}
+
+/// Only the folder's own keys can be recognised, since an address does not show its origin.
+fn refuse_seeded(context: &Context, genesis: &Genesis) -> Result {
+    let validators = genesis.validators.iter().map(|one| &one.public_key);
+    let nodes = validators.chain(genesis.members.iter().flatten());
+    let accounts = genesis.accounts.iter().map(|one| one.address);
+    let used = BTreeSet::from_iter(nodes.map(PublicKey::address).chain(accounts));
+    let keys = seeded::keys(context.dir.files());
+    match keys.iter().find(|(_, key)| used.contains(&key.address())) {
+        Some((_, key)) => Err(seeded::refusal(
+            key,
+            "only `tintype testnet` puts it into a genesis",
+        )),
+        None => Ok(()),
+    }
 }
 
 fn print(context: &Context, genesis: &Genesis, files: &[PathBuf]) {

@@ -10,7 +10,7 @@ use crate::{
         saved_key::{self, has_wal},
         settings::host_config,
     },
-    testnet::network_config::peer_id,
+    testnet::{network_config::peer_id, seeded},
 };
 use ledger::{
     genesis::Genesis,
@@ -53,6 +53,7 @@ pub fn run(context: &Context, args: &InitArgs) -> Result {
         if let Some(genesis) = genesis.filter(|_| !has_genesis) {
             write_public(&dir.genesis_file(), genesis.to_json().as_bytes())?;
         }
+        seeded::check_listening(&dir, &config)?;
         let key = match saved {
             Some(key) => adopt(context, &dir, &key).map(|()| key)?,
             None => dir.create_identity()?,

@@ -8,7 +8,7 @@ use crate::{
     },
     nodes::context::Context,
     output::table::{fields, table},
-    testnet::{create::make_dir, lock::lock_testnet},
+    testnet::{create::make_dir, lock::lock_testnet, seeded},
 };
 use clap::Subcommand;
 use client::{Client, api, paths};
@@ -133,6 +133,7 @@ pub fn run(context: &Context, command: &KeysCommand) -> Result {
         }
         KeysCommand::Import { name, file } => {
             let (key, text) = import(&names, file)?;
+            seeded::check_key(&key, context.dir.files())?;
             store(context, (name, &free_file(&names, name)?), &key, &text)
         }
         KeysCommand::Protect {

@@ -64,6 +64,7 @@ pub enum Command {
 Examples:
   tintype testnet                        # create or resume ./testnet, and show it until Ctrl-C
   tintype testnet --detach               # run in the background
+  tintype testnet run -- pytest          # run a command with a temporary testnet
   tintype testnet --fresh --validators 7 # replace it with a new one of seven validators
   tintype testnet --fresh --entries 1000000
   tintype testnet status --watch
@@ -335,6 +336,7 @@ impl Command {
             Self::Mirror(args) => &args.source.from,
             Self::Testnet(args) => match &args.command {
                 Some(testnet::TestnetCommand::Up(up)) => up.fork.as_slice(),
+                Some(testnet::TestnetCommand::Run(run)) => run.up.fork.as_slice(),
                 _ => args.up.fork.as_slice(),
             },
             _ => &[],

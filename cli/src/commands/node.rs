@@ -13,7 +13,7 @@ use crate::{
         claim::{claim_folder, fault_of, spawn, unexplained},
         settings::BackfillArgs,
     },
-    testnet::lock,
+    testnet::{lock, seeded},
     thread_limit,
 };
 use ::node::{
@@ -115,6 +115,10 @@ fn run_node(dir: &NodeDir, args: &NodeArgs) -> Checked<()> {
     let mut with_spaces = dir.config().map_err(bad_file)?;
     with_spaces.sync.spaces.extend(args.space.iter().cloned());
     with_spaces.check(&config_file).map_err(bad_file)?;
+    let own_key = dir.key().ok();
+    (own_key.iter().try_for_each(seeded::check_node_key))
+        .and_then(|()| seeded::check_listening(dir, &with_spaces))
+        .map_err(|failure| fault(Kind::BadFile, failure))?;
     let change = |config: &mut ::node::config::Config| {
         config.software.version = version::with_commit();
         config.software.chain_protocol = args.protocol_max.unwrap_or(ledger::protocol::NEWEST);

@@ -5,6 +5,7 @@ use crate::{
     log,
     names::passphrase,
     nodes::context::Context,
+    testnet::seeded,
 };
 use clap::Args;
 use ledger::{
@@ -59,6 +60,7 @@ pub fn run(context: &Context, args: &SignerArgs) -> Result {
     };
     let genesis = dir.genesis().map_err(|error| for_good(error.into()))?;
     let key = wait_for_key(&dir).map_err(for_good)?;
+    seeded::check_node_key(&key).map_err(for_good)?;
     let public_key = key.public_key();
     if args.allow.contains(&public_key) {
         return Err(Failure::usage("--allow has the validator's key")

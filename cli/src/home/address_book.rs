@@ -3,7 +3,7 @@
 use super::{Home, inherited};
 use crate::{
     failure::{Failure, Result},
-    testnet::LocalNode,
+    testnet::{LocalNode, seeded},
 };
 use ledger::{hash::Address, keys::PublicKey};
 use std::collections::BTreeMap;
@@ -55,6 +55,9 @@ impl AddressBook {
             };
             book.key_names.entry(key).or_insert_with(|| name.clone());
             book.addresses.insert(name, account);
+        }
+        if home.names_chain() {
+            book.or_empty(seeded::check_folder(home.files()));
         }
         for (name, address) in &book.addresses {
             book.names.entry(*address).or_insert_with(|| name.clone());

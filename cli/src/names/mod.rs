@@ -4,6 +4,7 @@
 //! address is [bech32m or hex](ledger::text), or 8 or more of the first characters of a known one.
 
 pub mod amounts;
+pub mod parameters;
 pub mod passphrase;
 mod programs;
 mod shortfalls;
@@ -13,7 +14,7 @@ pub mod typed;
 use crate::{
     failure::{Exit, Failure, Result},
     home::Home,
-    testnet::{Testnet, create::IMPERSONATOR, looks_like_address},
+    testnet::{Testnet, create::IMPERSONATOR, looks_like_address, seeded},
 };
 use books::bulk::KnownAccounts;
 use ledger::{
@@ -26,7 +27,7 @@ use ledger::{
 use node::config::{KeyFile, NodeDir, is_name, read_key};
 use std::{
     collections::{BTreeMap, BTreeSet},
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::OnceLock,
 };
 
@@ -156,7 +157,14 @@ impl Names {
 
     /// The key with this name, address or public key.
     pub fn secret(&self, text: &str) -> Result<SecretKey> {
-        passphrase::open_key(&self.file_of(text)?)
+        self.open_key(&self.file_of(text)?)
+    }
+
+    /// Reads a key of any kind, to sign with it on this folder's chain.
+    pub fn open_key(&self, file: &Path) -> Result<SecretKey> {
+        let key = KeyFile::read(file)?.open(&passphrase::of_key)?;
+        seeded::check_key(&key, self.home.files())?;
+        Ok(key)
     }
 
     /// The public key of [`Self::secret`], and its account. It seldom needs a passphrase.

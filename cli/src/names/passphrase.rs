@@ -1,8 +1,7 @@
 //! Opens key files, and gets their passphrases: from a file, from systemd, or at a terminal.
 
 use crate::failure::{Failure, Result};
-use ledger::keys::SecretKey;
-use node::config::{KeyFile, decode_text, read_bytes};
+use node::config::{decode_text, read_bytes};
 use std::{
     io::{self, IsTerminal},
     path::{Path, PathBuf},
@@ -21,11 +20,6 @@ static KNOWN: Mutex<Vec<(PathBuf, Zeroizing<String>)>> = Mutex::new(Vec::new());
 /// Takes all passphrases of this process from this file.
 pub fn use_file(file: &Path) {
     let _ = FILE.set(file.to_owned());
-}
-
-/// Reads a key to sign with, of any kind.
-pub fn open_key(file: &Path) -> Result<SecretKey> {
-    Ok(KeyFile::read(file)?.open(&of_key)?)
 }
 
 fn given_file() -> Option<PathBuf> {

@@ -5,6 +5,7 @@ use crate::{
     failure::{Exit, Failure, Result},
     names::typed::TypedIdentities,
     nodes::context::Context,
+    testnet::seeded,
 };
 use ledger::{
     hash::ChainId,
@@ -27,8 +28,24 @@ pub fn sign_offline(
     typed: &TypedIdentities<'_>,
 ) -> Result {
     review::without_node(&operations, typed, args.consent(false))?;
+    let chain = offline_chain(context, args)?;
+    if context
+        .dir
+        .chain_id()
+        .is_ok_and(|own| own.is_some_and(|own| own != chain))
+    {
+        // The folder's keys may be among the recipients.
+        let in_folder = seeded::keys(context.dir.files());
+        let mut keys = in_folder.iter().map(|(_, key)| key).chain([key]);
+        if let Some(key) = keys.find(|key| seeded::is_key(key)) {
+            return Err(
+                seeded::refusal(key, "--chain-id names another chain than its testnet")
+                    .help("sign with your own key, and with a --dir that has no key from a seed"),
+            );
+        }
+    }
     let signed = Transaction {
-        chain: offline_chain(context, args)?,
+        chain,
         sender: key.public_key(),
         nonce: Nonce(args.nonce.unwrap_or_default()),
         last_valid: Height(args.last_valid.unwrap_or_default()),

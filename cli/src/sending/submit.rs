@@ -11,7 +11,6 @@ use crate::{
     governance::approvals::deadline_of,
     names::{
         DEFAULT_SENDER, Names, Signer,
-        passphrase::open_key,
         typed::{TypedIdentities, is_secret},
     },
     nodes::{
@@ -370,7 +369,7 @@ pub fn submit(submission: &Submission<'_>, signer: &Signer, operations: Vec<Oper
 
 pub fn named_signer(args: &SendArgs, names: &Names) -> Result<Signer> {
     match (&args.key, &args.from) {
-        (Some(file), _) => Ok(Signer::own(open_key(file)?)),
+        (Some(file), _) => Ok(Signer::own(names.open_key(file)?)),
         (None, Some(from)) => names.signer(from),
         // Only a testnet has this key from the start.
         (None, None) => names.signer(DEFAULT_SENDER).map_err(|failure| {

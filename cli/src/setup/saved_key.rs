@@ -5,7 +5,7 @@
 use crate::{
     failure::{Failure, Result},
     names::passphrase,
-    testnet::create::now,
+    testnet::{create::now, seeded},
 };
 use ledger::{genesis::Genesis, keys::SecretKey, store::volume, units::TimestampMs};
 use node::config::{KeyFile, NodeDir, write_key};
@@ -26,6 +26,7 @@ pub fn read(file: &Path, dir: &NodeDir) -> Result<SecretKey> {
             .help("leave --key out, and give the key to `tintype signer`"));
     }
     let key = source.open(&passphrase::of_key)?;
+    seeded::check_node_key(&key)?;
     let fits = if dir.key_file().exists() {
         dir.key()?.public_key() == key.public_key()
     } else {

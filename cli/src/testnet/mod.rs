@@ -33,6 +33,7 @@ pub mod process;
 pub mod readiness;
 pub(crate) mod removal;
 pub mod saved;
+pub mod seeded;
 mod tokens;
 pub mod twin;
 

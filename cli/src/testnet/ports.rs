@@ -5,11 +5,14 @@ use crate::failure::{Failure, Result};
 use std::{
     collections::BTreeSet,
     fs::File,
-    net::{Ipv4Addr, TcpListener},
+    io,
+    net::{Ipv4Addr, TcpListener, UdpSocket},
     time::{Duration, Instant},
 };
 
 pub const FIRST_PORT: u16 = 26_000;
+/// Temporary testnets begin here, so that they do not take the ports of a stopped testnet.
+const FIRST_RESERVED_PORT: u16 = 31_000;
 const RELEASE_TIMEOUT: Duration = Duration::from_millis(300);
 const RELEASE_POLL: Duration = Duration::from_millis(10);
 
@@ -31,6 +34,11 @@ impl Ports {
     /// that is about to bind its peer port.
     pub fn are_free(self) -> bool {
         is_free(self.http) && is_free(self.p2p)
+    }
+
+    /// See [`Reservation`].
+    fn lock(self) -> io::Result<UdpSocket> {
+        UdpSocket::bind((Ipv4Addr::LOCALHOST, self.p2p))
     }
 }
 
@@ -54,18 +62,55 @@ pub fn wait_for_release(count: usize, base: u16) {
     }
 }
 
-/// Holds off other launchers of this user while ports are chosen and bound. Without this, two testnets that start at the same time choose
+/// Holds off other launchers while ports are chosen and bound. Without this, two testnets that start at the same time choose
 /// the same ports, and both fail. Returns `None` after `limit`: the other launcher may be stuck, and taken ports are detected later anyway.
 pub fn lock_port_selection(limit: Duration) -> Option<File> {
-    let uid = rustix::process::getuid().as_raw();
-    let path = std::env::temp_dir().join(format!("tintype-ports-{uid}.lock"));
-    let file = super::lock::open(&path).ok()?;
+    // A lock on the binary leaves no file behind, and does not depend on TMPDIR.
+    let file = File::open(std::env::current_exe().ok()?).ok()?;
     lock_within(&file, limit).ok().map(|()| file)
+}
+
+/// Consecutive pairs that no other testnet chooses while this lives, even if their nodes are stopped.
+///
+/// Nodes use only TCP. So the UDP port with the number of a peer port can serve as the pair's lock,
+/// which holds for all users and ends with its process.
+#[derive(Debug)]
+pub struct Reservation {
+    pub base: u16,
+    _locks: Vec<UdpSocket>,
+}
+
+impl Reservation {
+    /// # Errors
+    /// `no_free_ports`.
+    pub fn of(count: usize) -> Result<Self> {
+        let mut locks = Vec::new();
+        let mut base = FIRST_RESERVED_PORT;
+        for pair in (base..u16::MAX - 1).step_by(2).filter_map(Ports::from) {
+            match pair.lock().ok().filter(|_| pair.are_free()) {
+                Some(lock) => locks.push(lock),
+                None => (base, locks) = (pair.p2p + 2, Vec::new()),
+            }
+            if locks.len() == count {
+                return Ok(Self {
+                    base,
+                    _locks: locks,
+                });
+            }
+        }
+        let message = format!("there are no {count} consecutive free pairs of ports");
+        Err(Failure::failed("no_free_ports", message))
+    }
 }
 
 /// The first `count` free pairs that are not in `reserved`, which has the ports of the testnet's other nodes. New ones come after these.
 pub fn choose(count: usize, reserved: &BTreeSet<u16>) -> Result<Vec<Ports>> {
-    choose_by(count, reserved, Ports::are_free)
+    choose_by(count, reserved, |pair| {
+        let is_locked = pair
+            .lock()
+            .is_err_and(|e| e.kind() == io::ErrorKind::AddrInUse);
+        !is_locked && pair.are_free()
+    })
 }
 
 fn choose_by(

@@ -5,9 +5,8 @@ use crate::{
     program::{number, split_args},
     wait::wait_for,
 };
-use rustix::process::{Signal, getuid};
+use rustix::process::Signal;
 use serde_json::Value;
-use std::{env, fs, os::unix::fs::symlink};
 
 fn run(line: &str, exit_code: i32) -> Value {
     Testnet::empty().json(&split_args(line), exit_code)
@@ -35,9 +34,6 @@ fn the_document_loses_words_if_people_overwrite_each_other() {
 fn an_interrupted_demo_prints_its_summary_and_leaves_no_files() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path();
-    // Share the lock that keeps this demo and the other tests from choosing the same ports.
-    let lock = format!("tintype-ports-{}.lock", getuid().as_raw());
-    symlink(env::temp_dir().join(&lock), path.join(&lock)).unwrap();
     let tintype = net::program(path).with_variable("TMPDIR", path.to_str().unwrap());
     let demo = tintype.start(&split_args("demo cloud --seconds 600 --json"));
     // The demo catches signals before it creates its folder.
@@ -51,6 +47,5 @@ fn an_interrupted_demo_prints_its_summary_and_leaves_no_files() {
     assert!(output.stderr.contains("--dir"), "{output:?}");
     let report: Value = serde_json::from_str(&output.stdout).unwrap();
     assert_eq!(report["broken"], serde_json::json!({}), "{report}");
-    fs::remove_file(path.join(&lock)).unwrap();
     assert_eq!(path.read_dir().unwrap().count(), 0);
 }

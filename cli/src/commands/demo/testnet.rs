@@ -32,7 +32,7 @@ impl DemoTestnet {
         let lock = LauncherLock::acquire(&testnet)?;
         let plan = create::Plan {
             validators: Some(4),
-            snapshot_interval: Some(25),
+            parameters: [("snapshot_interval".into(), 25)].into(),
             ..create::Plan::default()
         };
         create::ensure(&testnet, &plan)?;

@@ -23,6 +23,7 @@ use crate::{
         saved_key,
         settings::host_config,
     },
+    testnet::seeded,
 };
 use clap::Args;
 use ledger::{
@@ -90,6 +91,7 @@ pub fn run(context: &Context, args: &JoinArgs) -> Result {
         dir.write_config(&config)?;
         write_atomic(&dir.joining_file(), b"")?;
     }
+    seeded::check_listening(&dir, &config)?;
     let http = http.map_or_else(|| listen(&config), Ok)?;
     let status = syncing::run(context.out, &dir, &http, learnt.trusted)?;
     if dir.joining_file().exists() {

@@ -8,7 +8,7 @@ use crate::{
     names::typed::unknown_hex,
     nodes::context::Context,
     setup::settings::{SettingsArgs, host_config},
-    testnet::create::create_host,
+    testnet::{create::create_host, seeded},
 };
 use clap::{Args, builder::NonEmptyStringValueParser};
 use ledger::{
@@ -214,6 +214,7 @@ impl HostArgs {
     /// The key in a file, and the name of its validator.
     fn own_key(&self, file: &Path) -> Result<(SecretKey, &str)> {
         let key = read_key(file)?;
+        seeded::check_node_key(&key)?;
         if self.validators().any(|v| v.public_key.0 == key.seed()) {
             return Err(Failure::usage(format!("{} has a public key of the list, not a secret key", file.display()))
                 .help("give --key the file `key` in the validator's folder, and --validator only public keys"));

@@ -20,6 +20,7 @@ use crate::{
         create::{
             Plan, SuccessorPlan, VALIDATORS_MAX, create_successor, lock_for_creation, make_dir,
         },
+        seeded,
     },
 };
 use clap::{Args, ValueEnum};
@@ -259,6 +260,7 @@ fn read_validator_keys(args: &RestoreArgs) -> Result<Vec<SecretKey>> {
     let mut keys: Vec<SecretKey> = Vec::new();
     for file in &args.validator_key {
         let key = read_key(file)?;
+        seeded::check_node_key(&key)?;
         if keys.iter().any(|other| other.address() == key.address()) {
             let message = format!("two validators cannot have the key in {}", file.display());
             return Err(Failure::usage(message).help("give each validator a key of its own"));

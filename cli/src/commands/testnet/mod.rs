@@ -10,6 +10,7 @@ mod logs;
 mod node_control;
 mod remove;
 mod resync;
+mod run;
 mod saved;
 mod status;
 mod unit;
@@ -38,6 +39,15 @@ pub struct TestnetArgs {
 pub enum TestnetCommand {
     /// Create the testnet if needed and start all nodes
     Up(up::UpArgs),
+    /// Run a command with a temporary testnet, and return its exit code
+    #[command(after_help = "\
+The command gets the testnet's folder in TINTYPE_DIR, and the nodes' URLs in TINTYPE_NODES,
+separated by commas. `tintype testnet load initial` resets the testnet.
+
+Examples:
+  tintype testnet run -- pytest
+  tintype testnet run --validators 1 --seed shop --accounts acme,bolt -- npm test")]
+    Run(run::RunArgs),
     /// Stop all nodes and the launcher
     Down,
     /// Show the status of all nodes, and whether they agree
@@ -74,7 +84,7 @@ pub enum TestnetCommand {
     Logs(logs::LogsArgs),
     /// Save a copy of the whole testnet under a name
     Save(saved::SavedArgs),
-    /// Replace the testnet by a saved copy
+    /// Reset the testnet to a saved copy: remove all faults, and start the nodes that ran then
     Load(saved::SavedArgs),
     /// List the saved copies
     Saved,
@@ -89,7 +99,7 @@ impl TestnetCommand {
         );
         let locks_itself = matches!(
             self,
-            Self::Up(_) | Self::Down | Self::Add(_) | Self::Resync(_)
+            Self::Up(_) | Self::Run(_) | Self::Down | Self::Add(_) | Self::Resync(_)
         );
         !changes_no_file && !locks_itself
     }
@@ -98,7 +108,10 @@ impl TestnetCommand {
 impl TestnetArgs {
     /// Whether the command handles Ctrl-C and SIGTERM itself.
     pub fn handles_signals(&self) -> bool {
-        matches!(self.command, None | Some(TestnetCommand::Up(_)))
+        matches!(
+            self.command,
+            None | Some(TestnetCommand::Up(_) | TestnetCommand::Run(_))
+        )
     }
 }
 
@@ -119,7 +132,7 @@ pub fn run(context: &Context, args: TestnetArgs) -> Result {
     }
     if !matches!(
         args.command,
-        Some(TestnetCommand::Status(_) | TestnetCommand::Fund(_))
+        Some(TestnetCommand::Status(_) | TestnetCommand::Fund(_) | TestnetCommand::Run(_))
     ) {
         refuse_real_network(&context.dir)?;
     }
@@ -128,6 +141,7 @@ pub fn run(context: &Context, args: TestnetArgs) -> Result {
     let _lock = command.is_locked_throughout().then(lock).transpose()?;
     match command {
         TestnetCommand::Up(args) => up::run(context, &args),
+        TestnetCommand::Run(args) => run::run(context, &args),
         TestnetCommand::Down => down::run(context),
         TestnetCommand::Status(args) => status::run(context, &args),
         TestnetCommand::Add(args) => add::run(context, &args),

@@ -14,7 +14,7 @@ use crate::{
         create::now,
         launch,
         layout::Layout,
-        process::{check_ended, stop_all, wait_for_killed},
+        process::{check_ended, signal, stop_all, wait_for_killed},
         readiness::{is_ready, wait_until_ready},
         saved::{self, Participants, SavedTestnet},
     },
@@ -22,6 +22,7 @@ use crate::{
 use clap::Args;
 use client::{Client, paths};
 use ledger::{keys::PublicKey, units::Height, validators::ValidatorSet};
+use rustix::process::Signal;
 use serde_json::{Value, json};
 use std::{fs::File, io::Write, time::Duration};
 
@@ -38,9 +39,14 @@ pub struct SavedArgs {
 }
 
 pub(super) fn save(context: &Context, args: &SavedArgs) -> Result {
+    print(context, "saved", &save_as(context, &args.name)?);
+    Ok(())
+}
+
+pub(super) fn save_as(context: &Context, name: &str) -> Result<SavedTestnet> {
     let testnet = context.testnet()?;
     launch::check_versions(&testnet.nodes()?)?;
-    saved::check_name(&testnet, &args.name)?;
+    saved::check_name(&testnet, name)?;
     let was_running = ensure_running(context, &testnet)?;
     let participants = participants(context, &testnet).inspect_err(|_| {
         if !was_running {
@@ -50,15 +56,9 @@ pub(super) fn save(context: &Context, args: &SavedArgs) -> Result {
     take_snapshots(&testnet)?;
     let stopped = StoppedNodes::stop(&testnet)?;
     let running = Vec::from_iter(stopped.ready.iter().map(|member| member.name.clone()));
-    let saved = saved::save(
-        &testnet,
-        &stopped.members,
-        running,
-        participants,
-        &args.name,
-    );
+    let saved = saved::save(&testnet, &stopped.members, running, participants, name);
     match saved {
-        Ok(_) => report_if_interrupted(&args.name, "was saved"),
+        Ok(_) => report_if_interrupted(name, "was saved"),
         Err(_) => saved::discard_incomplete(&testnet),
     }
     // Nothing has changed, so the nodes go on in any case.
@@ -68,8 +68,7 @@ pub(super) fn save(context: &Context, args: &SavedArgs) -> Result {
     };
     let saved = saved?;
     started.map_err(|failure| failure.with_details(&json!({"saved": saved})))?;
-    print(context, "saved", &saved);
-    Ok(())
+    Ok(saved)
 }
 
 /// Fails if a validator is outside the testnet.
@@ -96,6 +95,10 @@ fn load_into(context: &Context, testnet: &Testnet, args: &SavedArgs) -> Result {
     let validators = saved::next_validators(&testnet.genesis()?, &dirs);
     if let Some(validators) = &validators {
         refuse_foreign_validators(testnet, validators)?;
+    }
+    // Each of the following questions would wait for a paused node. One that has stopped is no error.
+    for member in &members {
+        let _ = signal(member, Signal::CONT);
     }
     let has_outside_peers = has_outside_peers(testnet)?;
     let before = super::add::private_members(&running_clients(testnet));
@@ -271,6 +274,9 @@ fn print(context: &Context, verb: &str, saved: &SavedTestnet) {
         let SavedTestnet {
             name, height, root, ..
         } = saved;
+        if *height == Height::GENESIS {
+            return format!("{verb} {name}: the genesis\n");
+        }
         format!("{verb} {name}: height {height}, state root {root:.12}\n")
     });
 }

@@ -26,10 +26,6 @@ pub struct UnitArgs {
 }
 
 impl UnitArgs {
-    pub const fn is_given(&self) -> bool {
-        self.unit.is_some()
-    }
-
     pub fn checked(&self, protocol: Option<u32>) -> Result<Option<Unit>> {
         let Some((symbol, decimals)) = self.unit.as_ref().zip(self.decimals) else {
             return Ok(None);

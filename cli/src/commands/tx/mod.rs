@@ -20,7 +20,7 @@ pub use args::{TxArgs, TxCommand};
 use crate::{
     failure::{Exit, Failure, Result},
     governance::changes::Change,
-    names::{Names, Signer, passphrase::open_key, typed::TypedIdentities},
+    names::{Names, Signer, typed::TypedIdentities},
     nodes::{context::Context, sender::sender},
     sending::{
         signed,
@@ -135,7 +135,7 @@ fn signer(context: &Context, args: &TxArgs, names: &Names) -> Result<Signer> {
     };
     match (&args.key, &args.from) {
         (Some(file), _) => {
-            let key = open_key(file)?;
+            let key = names.open_key(file)?;
             check_payer(context, from, &key, names)?;
             Ok(Signer::own(key))
         }

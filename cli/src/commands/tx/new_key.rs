@@ -6,6 +6,7 @@ use crate::{
     names::{Names, typed::TypedIdentities},
     nodes::context::Context,
     sending::submit::{Submission, named_signer, submit},
+    testnet::seeded,
 };
 use client::{Lookup, api, paths};
 use ledger::meaning::Meaning;
@@ -18,6 +19,7 @@ pub(super) fn replace_key(context: &Context, args: &TxArgs, names: &Names, new: 
     let signer = named_signer(args, names)?;
     let account = signer.acts_as.unwrap_or_else(|| signer.key.address());
     let file = names.key_file(new).ok().filter(|file| file.is_file());
+    seeded::check_folder(context.dir.files())?;
     let listed = file.as_deref().map(KeyFile::read).transpose()?;
     let listed = listed.map(|file| file.identity()).transpose()?.flatten();
     let mut typed = TypedIdentities::new(names);

@@ -5,16 +5,11 @@
 
 use crate::{
     failure::{Failure, Result},
-    governance::changes::AMOUNT_PARAMETER,
-    names::{amounts::TypedAmount, typed::TypedIdentities},
+    names::{amounts::TypedAmount, parameters, typed::TypedIdentities},
+    parameters::{ParameterValues, with_values},
 };
 use clap::Args;
-use ledger::{
-    genesis::Parameters,
-    text::{parse_number, secrets::concealed},
-    units::Amount,
-};
-use std::collections::BTreeMap;
+use ledger::{genesis::Parameters, units::Amount};
 
 #[derive(Debug, Args)]
 pub struct ParameterArgs {
@@ -37,29 +32,15 @@ impl ParameterArgs {
     fn values(
         &self,
         amount: &mut dyn FnMut(&TypedAmount) -> Result<Amount>,
-    ) -> Result<BTreeMap<&str, u64>> {
+    ) -> Result<ParameterValues> {
         let words = Vec::from_iter([&self.name, &self.value].into_iter().chain(&self.more));
-        let mut values = BTreeMap::new();
-        for pair in words.chunks(2) {
-            let &[name, text] = pair else {
-                return Err(Failure::usage("the last parameter has no value"));
-            };
-            let invalid = |why: String| {
-                Failure::usage(format!("invalid value of {}: {why}", concealed(name)))
-            };
-            let value = if name == AMOUNT_PARAMETER {
-                amount(&text.parse().map_err(invalid)?)?.0
-            } else {
-                parse_number(text).map_err(|why| invalid(why.to_string()))?
-            };
-            if values.insert(name.as_str(), value).is_some() {
-                return Err(Failure::usage(format!("{name} is given twice")));
-            }
-        }
-        for (name, value) in &values {
-            with_value(&Parameters::default(), name, *value)?;
-        }
-        Ok(values)
+        let (pairs, []) = words.as_chunks() else {
+            return Err(Failure::usage("the last parameter has no value"));
+        };
+        let pairs = pairs
+            .iter()
+            .map(|[name, text]| (name.as_str(), text.as_str()));
+        parameters::parse(pairs, amount)
     }
 
     /// The parameters to approve. Without those in force, the arguments must name all.
@@ -73,9 +54,7 @@ impl ParameterArgs {
     ) -> Result<Parameters> {
         let values = self.values(&mut |amount| typed.amount(amount))?;
         let wanted = match in_force {
-            Some(before) => values
-                .into_iter()
-                .try_fold(*before, |all, (name, value)| with_value(&all, name, value))?,
+            Some(before) => with_values(*before, &values)?,
             None => serde_json::from_value(serde_json::json!(values)).map_err(|why| {
                 Failure::usage(format!("without a node, give all parameters: {why}"))
                     .help("validators approve the whole set; a node shows it at /v1/parameters")
@@ -84,22 +63,6 @@ impl ParameterArgs {
         wanted.check().map_err(|e| Failure::usage(e.to_string()))?;
         Ok(wanted)
     }
-}
-
-/// The parameters with `name` set to `value`.
-fn with_value(parameters: &Parameters, name: &str, value: u64) -> Result<Parameters> {
-    let mut fields = match serde_json::to_value(parameters) {
-        Ok(serde_json::Value::Object(fields)) => fields,
-        _ => serde_json::Map::new(),
-    };
-    let Some(field) = fields.get_mut(name) else {
-        let known: Vec<&str> = fields.keys().map(String::as_str).collect();
-        return Err(Failure::usage(format!("unknown parameter {name:?}"))
-            .help(format!("available parameters: {}", known.join(", "))));
-    };
-    *field = value.into();
-    serde_json::from_value(fields.into())
-        .map_err(|_| Failure::usage(format!("{value} is too large for {name}")))
 }
 
 #[cfg(test)]
@@ -131,35 +94,5 @@ mod tests {
         ] {
             assert_eq!(change(more, Some(&before)).unwrap_err().code, "usage");
         }
-    }
-
-    #[test]
-    fn only_the_named_parameter_changes() {
-        let before = Parameters::default();
-        let after = with_value(&before, "snapshot_interval", 7).unwrap();
-        assert_eq!(after.snapshot_interval, 7);
-        let snapshot_interval = before.snapshot_interval;
-        assert_eq!(
-            Parameters {
-                snapshot_interval,
-                ..after
-            },
-            before
-        );
-        assert_eq!(
-            with_value(&before, "operations_max", 5)
-                .unwrap()
-                .operations_max,
-            5
-        );
-        for (name, value) in [("interval", 7), ("operations_max", u64::MAX)] {
-            assert_eq!(with_value(&before, name, value).unwrap_err().code, "usage");
-        }
-        let unknown = with_value(&before, "interval", 7).unwrap_err();
-        assert!(
-            unknown.help.contains("snapshot_interval"),
-            "{}",
-            unknown.help
-        );
     }
 }

@@ -7,15 +7,15 @@ mod state;
 pub use progress::{Progress, quorum_text};
 pub use state::{ChangeState, OpenChange, validator_names, validator_sets};
 
-use crate::{names::Names, text::operation::describe};
+use crate::{
+    names::{Names, parameters::AMOUNT_PARAMETER},
+    text::operation::describe,
+};
 use ledger::{
     fees::Fees, genesis::Parameters, keys::PublicKey, meaning::Meaning, members::NetworkChange,
     transaction::Operation, validator_change::ValidatorChange,
 };
 use serde_json::{Map, Value, json};
-
-/// The one parameter whose value is an amount.
-pub const AMOUNT_PARAMETER: &str = "entry_deposit";
 
 /// Something that validators with more than 2/3 of the voting power must approve.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,13 +1,16 @@
 //! The accounts in the genesis of a new testnet, and their keys.
 
 use super::make_dir;
-use crate::{failure::Result, testnet::Testnet};
+use crate::{
+    failure::{Failure, Result},
+    testnet::{Testnet, layout::SENTRY_SUFFIX, remove, seeded},
+};
 use ledger::{genesis::GenesisAccount, units::Amount};
-use node::config::{random_key, read_key, write_key};
+use node::config::{link_account, random_key, read_key, write_key};
 use rayon::iter::{IntoParallelIterator, ParallelIterator};
 
 /// The first accounts in the genesis of a new testnet. More are called account5, account6 and so on.
-pub const ACCOUNTS: [&str; 4] = ["alice", "bob", "carol", "dave"];
+const ACCOUNTS: [&str; 4] = ["alice", "bob", "carol", "dave"];
 pub const BALANCE: Amount = Amount(1_000_000);
 /// The account that `testnet fund` transfers from.
 pub const FAUCET: &str = "faucet";
@@ -15,28 +18,87 @@ const FAUCET_BALANCE: Amount = Amount(1_000_000_000_000);
 /// The key that may act as any account, on a fork that allows this.
 pub const IMPERSONATOR: &str = "impersonator";
 
-pub(super) fn create_accounts(testnet: &Testnet, count: usize) -> Result<Vec<GenesisAccount>> {
-    let more = (ACCOUNTS.len() + 1..).map(|number| format!("account{number}"));
-    let names = ACCOUNTS.into_iter().map(str::to_owned).chain(more);
-    let accounts = names.take(count).map(|name| (name, BALANCE));
+/// The funded accounts of a new testnet, besides the faucet.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Accounts {
+    /// So many of the usual names.
+    Count(usize),
+    Named(Vec<String>),
+}
+
+impl Default for Accounts {
+    fn default() -> Self {
+        Self::Count(ACCOUNTS.len())
+    }
+}
+
+impl Accounts {
+    fn names(self) -> Vec<String> {
+        let more = (ACCOUNTS.len() + 1..).map(|number| format!("account{number}"));
+        let usual = ACCOUNTS.into_iter().map(str::to_owned).chain(more);
+        match self {
+            Self::Count(count) => usual.take(count).collect(),
+            Self::Named(names) => names,
+        }
+    }
+}
+
+pub(super) fn create_accounts(
+    testnet: &Testnet,
+    accounts: Accounts,
+    seed: Option<&str>,
+) -> Result<Vec<GenesisAccount>> {
+    let accounts = accounts.names().into_iter().map(|name| (name, BALANCE));
     let faucet = (FAUCET.to_owned(), FAUCET_BALANCE);
+    let accounts = Vec::from_iter(accounts.chain([faucet]));
+    if seed.is_some() {
+        remove_seeded_keys(testnet, accounts.iter().map(|(name, _)| name))?;
+    }
     // Each key waits for two syncs. The file system combines those of several threads.
-    Vec::from_iter(accounts.chain([faucet]))
+    accounts
         .into_par_iter()
-        .map(|(name, balance)| create_account(testnet, &name, balance))
+        .map(|(name, balance)| create_account(testnet, &name, balance, seed))
         .collect()
 }
 
+/// Makes room for the keys from a seed.
+///
+/// # Errors
+/// `exists` if one of these keys is from no seed, and so could not be made again. All stay then.
+fn remove_seeded_keys<'a>(testnet: &Testnet, names: impl Iterator<Item = &'a String>) -> Result {
+    let files = names.map(|name| testnet.keys_dir().join(name));
+    let files = Vec::from_iter(files.filter(|file| file.exists()));
+    if let Some(file) = files.iter().find(|file| !seeded::is_key_file(file)) {
+        let message = format!("--seed would replace the key in {}", file.display());
+        return Err(Failure::failed("exists", message).help(format!(
+            "choose another --dir, or move {} away",
+            testnet.keys_dir().display()
+        )));
+    }
+    for file in &files {
+        link_account(file, None)?;
+        remove(file)?;
+    }
+    Ok(())
+}
+
 /// Whether a testnet may give this name to an account or a node of its own.
-pub fn is_usual_name(name: &str) -> bool {
-    let is_numbered = |stem| {
-        name.strip_prefix(stem)
-            .is_some_and(|n: &str| n.parse::<u16>().is_ok())
-    };
+pub(super) fn is_usual_name(name: &str) -> bool {
     ACCOUNTS.contains(&name)
         || [FAUCET, IMPERSONATOR].contains(&name)
-        || is_numbered("account")
-        || is_numbered("node")
+        || is_numbered(name, "account")
+        || is_numbered(name, "node")
+}
+
+/// Whether this name is kept for a node, or for a key with a special role.
+pub fn is_reserved_name(name: &str) -> bool {
+    let guarded = name.strip_suffix(SENTRY_SUFFIX).unwrap_or(name);
+    [FAUCET, IMPERSONATOR].contains(&name) || is_numbered(guarded, "node")
+}
+
+fn is_numbered(name: &str, stem: &str) -> bool {
+    let number = name.strip_prefix(stem);
+    number.is_some_and(|number| number.parse::<u16>().is_ok())
 }
 
 pub(super) fn with_listed(
@@ -58,12 +120,14 @@ pub(super) fn create_account(
     testnet: &Testnet,
     name: &str,
     balance: Amount,
+    seed: Option<&str>,
 ) -> Result<GenesisAccount> {
     let keys = testnet.keys_dir();
     make_dir(&keys)?;
     let file = keys.join(name);
     if !file.exists() {
-        write_key(&file, &random_key())?;
+        let key = seed.map_or_else(random_key, |seed| seeded::key(seed, name));
+        write_key(&file, &key)?;
     }
     Ok(GenesisAccount {
         name: name.to_owned(),

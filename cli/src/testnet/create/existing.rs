@@ -1,16 +1,18 @@
 //! Checks what a folder already contains against the options for a testnet.
 
 use super::{
-    accounts::{FAUCET, is_usual_name},
+    accounts::{Accounts, FAUCET, is_usual_name},
     plan::Plan,
     staging::make_dir,
 };
 use crate::{
     failure::{Failure, Result},
+    parameters::with_value,
     testnet::{
         Testnet,
         layout::Layout,
         lock::{TestnetLock, lock_testnet_unless},
+        seeded,
     },
 };
 use ledger::{genesis::GenesisAccount, store::volume};
@@ -95,10 +97,14 @@ fn check_no_mounts(testnet: &Testnet) -> Result {
 
 fn check_matches_plan(testnet: &Testnet, plan: &Plan) -> Result {
     let genesis = testnet.genesis()?;
-    let (validators, interval) = (
-        genesis.validators.len(),
-        genesis.parameters.snapshot_interval,
-    );
+    let (validators, parameters) = (genesis.validators.len(), genesis.parameters);
+    let other_parameter = plan.parameters.iter().find(|(name, value)| {
+        with_value(&parameters, name, **value).is_ok_and(|asked| asked != parameters)
+    });
+    let account = |name: &str| genesis.accounts.iter().find(|one| one.name == name);
+    let is_other_seed = |seed: &str| {
+        account(FAUCET).is_none_or(|one| one.address != seeded::key(seed, FAUCET).address())
+    };
     let accounts = genesis
         .accounts
         .iter()
@@ -115,10 +121,19 @@ fn check_matches_plan(testnet: &Testnet, plan: &Plan) -> Result {
         format!("{followers} followers, not {asked}")
     } else if plan.sentries && !layout.has_sentries() {
         "no sentries".to_owned()
-    } else if let Some(asked) = plan.snapshot_interval.filter(|n| *n != interval) {
-        format!("a snapshot every {interval} blocks, not every {asked}")
-    } else if let Some(asked) = plan.accounts.filter(|n| *n != accounts) {
+    } else if let Some((name, asked)) = other_parameter {
+        let found = &serde_json::json!(parameters)[name];
+        format!("a genesis with {name} {found}, not {asked}")
+    } else if let Some(Accounts::Count(asked)) = plan.accounts
+        && asked != accounts
+    {
         format!("{accounts} accounts, not {asked}")
+    } else if let Some(Accounts::Named(names)) = &plan.accounts
+        && let Some(missing) = names.iter().find(|name| account(name).is_none())
+    {
+        format!("no account {missing} in its genesis")
+    } else if plan.seed.as_deref().is_some_and(is_other_seed) {
+        "keys that are not from this seed".to_owned()
     } else if let Some(asked) = plan.protocol.filter(|n| *n != protocol) {
         format!("a genesis of protocol {protocol}, not {asked}")
     } else if plan.private && genesis.members.is_none() {

@@ -11,7 +11,7 @@ mod retention;
 mod staging;
 mod successor;
 
-pub use accounts::{FAUCET, IMPERSONATOR, is_usual_name};
+pub use accounts::{Accounts, FAUCET, IMPERSONATOR, is_reserved_name};
 pub use existing::{lock_for_creation, needs_creation};
 pub use host::create_host;
 pub use migrate::Migration;
@@ -20,12 +20,12 @@ pub use plan::{Plan, VALIDATORS_MAX};
 pub use staging::make_dir;
 pub use successor::{SuccessorPlan, create_successor};
 
-use super::{Testnet, copy::sync_tree, layout::Layout, network_config};
+use super::{Testnet, copy::sync_tree, layout::Layout, network_config, seeded};
 use crate::{
     failure::{Failure, Result},
     files::write_public,
 };
-use accounts::{ACCOUNTS, create_account, create_accounts, with_listed};
+use accounts::{create_account, create_accounts, with_listed};
 use ledger::{
     genesis::{Genesis, GenesisAccount, GenesisValidator, PROTOCOL_VERSION},
     store::disk::write_atomic,
@@ -100,13 +100,17 @@ fn create(
     let mut accounts = match successor {
         Some(successor) if !successor.funds_accounts => Vec::new(),
         _ => with_listed(
-            create_accounts(testnet, plan.accounts.unwrap_or(ACCOUNTS.len()))?,
+            create_accounts(
+                testnet,
+                plan.accounts.clone().unwrap_or_default(),
+                plan.seed.as_deref(),
+            )?,
             listed,
         ),
     };
     let mut continues = successor.map(|successor| successor.recovery.last);
     if let (Some(predecessor), true) = (&mut continues, allows_impersonation) {
-        let impersonator = create_account(testnet, IMPERSONATOR, Amount(0))?;
+        let impersonator = create_account(testnet, IMPERSONATOR, Amount(0), None)?;
         predecessor.impersonator = Some(impersonator.address);
         accounts.push(impersonator);
     }
@@ -128,7 +132,7 @@ fn create(
     }
     let genesis = Genesis {
         protocol_version,
-        chain_name: chain_name(testnet.dir()),
+        chain_name: chain_name(testnet.dir()) + seeded::mark_for(testnet),
         time: now(),
         parameters,
         validators,

@@ -1,7 +1,9 @@
 //! The options for a new testnet, and their defaults.
 
+use super::accounts::{Accounts, is_usual_name};
 use crate::{
     failure::{Failure, Result},
+    parameters::{ParameterValues, with_values},
     testnet::ports::{self, Ports},
 };
 use ledger::genesis::{Generated, Parameters};
@@ -14,16 +16,19 @@ pub const VALIDATORS_MAX: usize = 100;
 pub const FOLLOWERS_MAX: usize = 100;
 
 /// The options for a new testnet. `None` means the default, or that an existing testnet may have any value.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Plan {
     pub validators: Option<usize>,
     /// The number of nodes without a vote, which are named after the validators.
     pub followers: Option<usize>,
     /// Whether each validator has a sentry as its only peer.
     pub sentries: bool,
-    pub snapshot_interval: Option<u64>,
-    /// The number of accounts, besides the faucet.
-    pub accounts: Option<usize>,
+    /// The parameters that differ from the defaults.
+    pub parameters: ParameterValues,
+    /// The accounts besides the faucet.
+    pub accounts: Option<Accounts>,
+    /// The text from which the keys of the accounts are derived, see [`crate::testnet::seeded`].
+    pub seed: Option<String>,
     /// The number of generated records in the initial state.
     pub entries: Option<u64>,
     /// Whether only validators and members may connect.
@@ -61,6 +66,12 @@ impl Plan {
         Ok(self.count()? * (1 + usize::from(self.sentries)) + followers)
     }
 
+    /// Whether the testnet may give this name to an account or a node of its own.
+    pub fn is_own_name(&self, name: &str) -> bool {
+        let is_named = |names: &[String]| names.iter().any(|own| own == name);
+        is_usual_name(name) || matches!(&self.accounts, Some(Accounts::Named(all)) if is_named(all))
+    }
+
     /// The members of the genesis. A chain that continues a state has that one's.
     pub(super) fn members(
         &self,
@@ -75,13 +86,11 @@ impl Plan {
 
     pub(super) fn parameters(&self) -> Result<Parameters> {
         let mut parameters = Parameters::default();
-        if let Some(interval) = self.snapshot_interval {
-            parameters.snapshot_interval = interval;
-        }
         // With a deposit for its reference, an account could not pay all that it has.
         if self.private || self.has_unit {
             parameters.entry_deposit = Amount(0);
         }
+        let parameters = with_values(parameters, &self.parameters)?;
         parameters
             .check()
             .map_err(|e| Failure::usage(e.to_string()))?;

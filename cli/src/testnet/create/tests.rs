@@ -182,15 +182,15 @@ fn a_failed_fresh_start_deletes_nothing() {
     let taken = holder.local_addr().unwrap().port();
     let no_ports = Plan {
         base_port: Some(taken),
-        ..fresh
+        ..fresh.clone()
     };
     let outside = Plan {
         base_port: Some(u16::MAX),
-        ..fresh
+        ..fresh.clone()
     };
     let interval = Plan {
-        snapshot_interval: Some(u64::MAX),
-        ..fresh
+        parameters: [("snapshot_interval".into(), u64::MAX)].into(),
+        ..fresh.clone()
     };
     let cases = [
         (no_ports, "port_taken"),

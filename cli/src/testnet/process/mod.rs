@@ -1,7 +1,11 @@
-//! Starts, signals and stops the processes of nodes. Each has its own process group.
+//! Starts, signals and stops the processes of nodes. Each runs in the [`background`].
 //!
 //! Only the process that holds a folder's lock gets a signal, see
 //! [`node::config::NodeDir::process`].
+
+mod background;
+
+pub use background::{Session, background, is_ignored, own_binary};
 
 use super::{LocalNode, Testnet, not_running};
 use crate::failure::{Failure, Result};
@@ -16,9 +20,8 @@ use std::{
     cell::LazyCell,
     fs::{self, OpenOptions},
     io::{Read, Seek, SeekFrom},
-    os::unix::process::CommandExt,
     path::Path,
-    process::{Child, Command, Stdio},
+    process::Child,
     time::{Duration, Instant},
 };
 
@@ -94,31 +97,24 @@ pub fn spawn(node: &LocalNode, launcher_lock: Option<&Path>) -> Result<Child> {
     };
     let (out, err) =
         open().map_err(|e: std::io::Error| Failure::io("cannot open", &log_file, &e))?;
-    let program = std::env::current_exe().map_err(|e| {
-        Failure::failed(
-            "io",
-            format!("cannot find the path of the tintype binary: {e}"),
-        )
-    })?;
+    let program = own_binary()?;
     let real = |path: &Path| {
         path.canonicalize()
             .map_err(|e| Failure::io("cannot use", path, &e))
     };
     let dir = real(node.dir.path())?;
-    let mut command = Command::new(&program);
+    // Without Linux, only a launcher's death in the same session wakes a node that is paused.
+    let session = launcher_lock.map_or(Session::Own, |_| Session::Shared);
+    let mut command = background(&program, session);
     command.arg("node").arg("--dir").arg(&dir);
     if let Some(launcher_lock) = launcher_lock {
         command.arg("--until-lock-freed").arg(real(launcher_lock)?);
     }
     command.env(POOL_THREADS_VARIABLE, pool_threads(node).to_string());
-    // Its own process group, so that Ctrl-C in the terminal reaches only the launcher.
     command
         .env_remove("TINTYPE_DIR")
-        .stdin(Stdio::null())
-        .stdout(Stdio::from(out))
-        .stderr(Stdio::from(err))
-        .process_group(0);
-    command
+        .stdout(out)
+        .stderr(err)
         .spawn()
         .map_err(|e| Failure::io("cannot start", &program, &e))
 }

@@ -40,7 +40,7 @@ use ledger::{
     units::{Height, TimestampMs},
 };
 use node::{
-    config::{LoadMark, NodeDir, is_name},
+    config::{LoadMark, NodeDir, is_name, write_faults},
     earlier_logs, versions,
 };
 use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
@@ -52,6 +52,8 @@ use std::{
 };
 
 pub const SAVED: &str = "saved";
+/// The copy that `testnet run` saves before it runs its command.
+pub const INITIAL: &str = "initial";
 /// A copy that is being written. It becomes visible when it is complete.
 const INCOMPLETE: &str = ".new";
 
@@ -129,6 +131,18 @@ pub fn save(
     remove(&target)?;
     volume::move_to(&incomplete, &target)?;
     Ok(saved)
+}
+
+/// Saves a new testnet whose nodes have never run.
+pub fn save_unstarted(testnet: &Testnet, name: &str) -> Result<SavedTestnet> {
+    let (genesis, nodes) = (testnet.genesis()?, testnet.nodes()?);
+    let validators = genesis.validator_set();
+    let participants = Participants {
+        validators: validators.map_err(|e| Failure::failed("genesis_malformed", e.to_string()))?,
+        members: genesis.members,
+    };
+    let names = nodes.iter().map(|node| node.name.clone()).collect();
+    save(testnet, &nodes, names, participants, name)
 }
 
 /// Keeps `tintype node` and `snapshot import` out of the folders of stopped nodes.
@@ -244,7 +258,8 @@ fn write_marks(mark: &LoadMark, nodes: &[LocalNode]) -> Result {
     Ok(())
 }
 
-/// Replaces the data of all nodes, which must be stopped, with the prepared copy. Nodes that were added later start without data.
+/// Replaces the data of all nodes, which must be stopped, with the prepared copy, and removes all
+/// faults. Nodes that were added later start without data.
 ///
 /// # Errors
 /// If a folder cannot be moved. Then some nodes have the old data and some the new, and none starts before another load.
@@ -252,6 +267,7 @@ pub fn replace(testnet: &Testnet, nodes: &[LocalNode], name: &str) -> Result {
     let copies = testnet.dir().join(SAVED).join(INCOMPLETE);
     let unfinished = testnet.dir().join(UNFINISHED_LOAD_FILE);
     write_atomic(&unfinished, name.as_bytes())?;
+    write_faults(testnet.dir(), &[])?;
     remove(&testnet.newest_block_file())?;
     // Its notes are about transactions that the loaded chain must not get.
     remove(&testnet.sending_dir())?;

@@ -2,7 +2,7 @@
 //!
 //! | | Linux | portable |
 //! |---|---|---|
-//! | state, arguments and memory of a process | `/proc` | `ps` |
+//! | state, arguments, environment and memory of a process | `/proc` | `ps` |
 //! | free and total memory, limits of a container | `/proc` | unknown |
 //! | priority of background threads | lower | unchanged |
 //! | a paused node whose launcher dies | is resumed, and stops | gets SIGHUP as an orphan |
@@ -12,7 +12,9 @@
 
 mod process;
 
-pub use process::{Process, ProcessState, command_line, resident_bytes};
+pub use process::{
+    ListedProcess, Process, ProcessState, command_line, list_processes, resident_bytes,
+};
 
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use std::{fs, os::fd::AsFd, path::Path, sync::LazyLock};

@@ -78,6 +78,52 @@ pub fn command_line(pid: u32) -> String {
     String::from_utf8_lossy(&line).replace('\0', " ")
 }
 
+/// A process of this machine, as far as this user may see it.
+#[derive(Clone, Debug)]
+pub struct ListedProcess {
+    pub process: Process,
+    pub group: u32,
+    /// The arguments and then the environment, separated by spaces.
+    pub words: String,
+}
+
+pub fn list_processes() -> Vec<ListedProcess> {
+    if !uses_linux() {
+        // `e` adds the environment to the command, on both systems.
+        let text = run_ps(&["axeww", "-o", "pid=", "-o", "pgid=", "-o", "command="]);
+        return text
+            .iter()
+            .flat_map(|text| text.lines())
+            .filter_map(parse_ps_line)
+            .collect();
+    }
+    let read = |entry: fs::DirEntry| {
+        let pid: u32 = entry.file_name().to_str()?.parse().ok()?;
+        let process = Process::with_id(pid);
+        let stat = fs::read_to_string(entry.path().join("stat")).ok()?;
+        // Field 5, see `parse_stat`.
+        let group = stat.rsplit_once(')')?.1.split_whitespace().nth(2)?;
+        let environment = fs::read(entry.path().join("environ")).ok()?;
+        Some(ListedProcess {
+            process,
+            group: group.parse().ok()?,
+            words: command_line(pid) + &String::from_utf8_lossy(&environment).replace('\0', " "),
+        })
+    };
+    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
+    entries.filter_map(read).collect()
+}
+
+fn parse_ps_line(line: &str) -> Option<ListedProcess> {
+    let (pid, rest) = line.trim_start().split_once(' ')?;
+    let (group, words) = rest.trim_start().split_once(' ')?;
+    Some(ListedProcess {
+        process: Process::with_id(pid.parse().ok()?),
+        group: group.parse().ok()?,
+        words: words.to_owned(),
+    })
+}
+
 /// The memory that this process uses. This can block for some milliseconds.
 pub fn resident_bytes() -> Option<u64> {
     if !uses_linux() {
@@ -93,8 +139,12 @@ fn resident_bytes_by_ps() -> Option<u64> {
 
 /// One column of `ps` for a process.
 fn ps(pid: u32, column: &str) -> Option<String> {
+    run_ps(&["-ww", "-o", &format!("{column}="), "-p", &pid.to_string()])
+}
+
+fn run_ps(arguments: &[&str]) -> Option<String> {
     let output = Command::new("ps")
-        .args(["-ww", "-o", &format!("{column}="), "-p", &pid.to_string()])
+        .args(arguments)
         .stdin(Stdio::null())
         .output()
         .ok()?;
