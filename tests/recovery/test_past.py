@@ -1,6 +1,7 @@
 """The past survives every restore: in backups, and in the events of the command, API and clients."""
 
 import json
+import re
 import shutil
 import subprocess
 import warnings
@@ -153,7 +154,7 @@ class Chains(Scene):
     def test_events_have_the_old_blocks_and_what_the_restore_applied(self):
         end = self.first + 1
         for name, events in {
-            "command": lambda: self.command("b", "--from 1"),
+            "command": lambda: self.command("b", "--from 1 --dir b"),
             "api": lambda: self.api("b", "from=1"),
             "python": lambda: self.python("b", start=1),
             "javascript": lambda: self.javascript("b", **{"from": 1}),
@@ -161,7 +162,8 @@ class Chains(Scene):
             with self.subTest(name):
                 self.assertEqual(self.up_to(events(), end), (list(range(1, end + 1)), self.ids))
         heights = [block["height"] for block in self.blocks] + [self.first]
-        self.assertEqual(self.up_to(self.command("b", f"--from 1 --account {PAYEE}"), self.first), (heights, self.ids))
+        matching = (one for one in self.command("b", f"--from 1 --account {PAYEE} --dir b") if one["ids"] != [])
+        self.assertEqual(self.up_to(matching, self.first), (heights, self.ids))
 
     def test_running_followers_go_on_after_a_restore(self):
         options = addresses(self.program, ["any"])["any"]
@@ -187,7 +189,6 @@ class Chains(Scene):
         start = undone["height"] + 1
         for node in ("back", "again"):
             for events in (
-                self.command(node, f"--from {start}"),
                 self.api(node, f"account={PAYEE}", [("Last-Event-ID", str(undone["height"]))]),
                 self.javascript(node, **{"from": start}),
             ):
@@ -195,7 +196,12 @@ class Chains(Scene):
         # The old chain may have got further than the sources of its restore show.
         beyond = self.net.get("back", "past")["undone"][0]["to"] + 2
         self.program.reach("back", beyond)
-        self.assertEqual(next(self.command("back", f"--from {beyond}")).get("alarm"), "blocks_undone")
+        for node, height in (("back", start), ("again", start), ("back", beyond)):
+            failure = self.program(f"events --from {height} --dir {node}", 4)
+            self.assertEqual(failure["error"]["code"], "chain_went_back")
+        first, position = re.findall(r"--(?:from|after) [^;]+", failure["error"]["help"])
+        for advice, height in ((first, kept["height"] + 1), (position, beyond)):
+            self.assert_has(next(self.command("back", f"{advice} --dir back")), height=height, verified=True)
         with self.assertWarnsRegex(tintype.BlocksUndoneWarning, f"undid blocks {kept['height'] + 1} to"):
             next(self.python("back", start=start))
 

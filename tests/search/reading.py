@@ -267,6 +267,12 @@ def follow_from(world: World, start: int, after: Any = None) -> None:
         return
     world.note(f"{user.name} follows from block {start}{', after its position' if after else ''}")
     answer = user.ask("events", start=start, until=until, seconds=FOLLOW_SECONDS, **({"after": after} if after else {}))
+    is_refused = not after and not answer["blocks"] and answer.get("error", {}).get("code") == "chain_went_back"
+    if is_refused and any(first < start for first in chain.restores):
+        # After a restore that undid blocks, a height alone is ambiguous.
+        before_start = chain.blocks[start - 1]
+        position = {"height": start - 1, "hash": before_start.hash, "time": before_start.header.time}
+        return follow_from(world, start, position)
     promise = Promise.PAST if start <= world.first_block > 1 else Promise.READ
     for height, event in enumerate(answer["blocks"], start):
         block = chain.blocks[height]

@@ -58,6 +58,7 @@ pub(crate) fn get_checked_page(
     {
         subjects.push(failed_calls(name));
     }
+    let filters = [subjects];
     let mut verified = true;
     for of_block in page.transactions.chunk_by_mut(|a, b| a.height == b.height) {
         let height = of_block.first().map(|detail| detail.height);
@@ -67,7 +68,7 @@ pub(crate) fn get_checked_page(
         }
         let header = certified.map(|one| &one.header);
         for detail in of_block {
-            verified &= verify_detail(checker, detail, header, &subjects)?;
+            verified &= verify_detail(checker, detail, header, &filters)?;
             let receipt = detail.facts.receipt.take();
             detail.derive_facts(receipt);
         }
@@ -75,14 +76,14 @@ pub(crate) fn get_checked_page(
     Ok((page, verified))
 }
 
-/// Verifies that the block of `header` contains the transaction, and that it concerns one of
-/// `subjects`. Replaces the node's receipt by the proven one. Returns false if a part of the proof
+/// Verifies that the block of `header` contains the transaction, and that it concerns one subject of
+/// each filter. Replaces the node's receipt by the proven one. Returns false if a part of the proof
 /// is missing, and that is accepted.
-fn verify_detail(
+pub(crate) fn verify_detail(
     checker: &ProofChecker<'_>,
     detail: &mut TransactionDetail,
     header: Option<&Header>,
-    subjects: &[Key],
+    filters: &[Vec<Key>],
 ) -> Result<bool> {
     let invalid = || {
         let why = "a transaction does not match its block, or belongs to another history";
@@ -114,7 +115,8 @@ fn verify_detail(
         checker.report_unproven(NO_RECEIPT)?;
         return Ok(false);
     }
-    if !is_about(&transaction, inclusion, header, subjects) {
+    let is_selected = |subjects: &Vec<Key>| is_about(&transaction, inclusion, header, subjects);
+    if !filters.iter().all(is_selected) {
         return Err(invalid());
     }
     Ok(true)

@@ -8,6 +8,7 @@
 mod answer;
 #[doc(hidden)]
 pub mod bulk;
+mod cancel;
 mod clock;
 mod entries;
 mod error;
@@ -39,10 +40,11 @@ mod trust_path;
 
 pub use answer::{Answer, code_text, is_detail_of, matches_header, message_for};
 pub use api_types as api;
+pub use cancel::{CANCELLED_CODE, CancelToken};
 pub use clock::age_text;
 pub use entries::get_entries;
 pub use error::{Error, ErrorKind, Result, Retry};
-pub use follower::Follower;
+pub use follower::{Follower, IncomingPayment, PaymentEvent};
 pub use history::get_history;
 pub use http::{
     BAD_CERTIFICATE_CODE, CATCH_UP_TIMEOUT, CaFile, Client, Credentials, DEFAULT_MAX_AGE, Lookup,

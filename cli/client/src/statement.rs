@@ -1,8 +1,8 @@
 //! The statement of an account: its balance before a period, each movement, and its balance after.
 //!
-//! The lines are the word of one node. The balances are proven where a node still has their states,
-//! and then the lines must add up to their difference. Otherwise the period is extended to the
-//! latest state, and the balances are computed back from there.
+//! The lines are the word of one node, so their `verified` is false. The balances are proven where a
+//! node still has their states, and then the lines must add up to their difference. Otherwise the
+//! period is extended to the latest state, and the balances are computed back from there.
 
 use crate::{CATCH_UP_TIMEOUT, Client, Error, ErrorKind, ProofChecker, Result, clock, paths};
 use api_types::{Account, AccountMovements, HeightRange, PlacedMovement, parse_time};
@@ -341,7 +341,8 @@ impl Listed {
         }
     }
 
-    fn add(&mut self, address: &Address, movement: PlacedMovement, until: Height) -> Result {
+    fn add(&mut self, address: &Address, mut movement: PlacedMovement, until: Height) -> Result {
+        movement.movement.verified = Some(false);
         let change = movement.movement.change_of(address);
         if movement.height > until {
             self.later += change;

@@ -161,6 +161,7 @@ Examples:
 Examples:
   tintype events
   tintype events --account alice             # only what alice sends or receives
+  tintype events --payments --account bob    # each payment to bob
   tintype events --space notes --key draft/ --json
   tintype events --from 1                    # everything since the first block")]
     Events(EventsArgs),

@@ -3,10 +3,11 @@
 use super::{Receipt, Snapshot, SyncProgress, TransactionDetail, reading};
 use ledger::{
     block::Header,
+    certificate::Certificate,
     hash::{Address, BlockHash, StateRoot, TxId},
     units::{Height, Round, TimestampMs},
 };
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use std::{fmt, str::FromStr};
 
 /// An event of `/v1/events`. The field `event` is also the name of the server-sent event.
@@ -59,15 +60,32 @@ pub struct BlockEvent {
     #[serde(default, deserialize_with = "reading::lenient")]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub receipts: Vec<Receipt>,
+    /// Save this when the event is handled, and continue with `?after=`.
+    #[serde(default)]
+    #[cfg_attr(feature = "schema", schema(value_type = String, required = true))]
+    pub position: EventPosition,
+    /// The block's header. Only with `?proof=true`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<Object>))]
+    pub header: Option<Box<Header>>,
+    /// The certificate of that header. Only with `?proof=true`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schema", schema(value_type = Option<Object>))]
+    pub certificate: Option<Box<Certificate>>,
+    /// Only from a client: whether it has verified the block and the listed transactions. No proof
+    /// covers `reports`, `sent_transactions` and movements, or shows that a filter has missed nothing.
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub verified: Option<bool>,
 }
 
 impl BlockEvent {
     /// Describes a block with these transactions, without details. `round` is the round it was decided in.
     pub fn new(header: &Header, round: Round, transaction_ids: Vec<TxId>) -> Self {
+        let hash = header.hash();
         Self {
             height: header.height,
             round,
-            hash: header.hash(),
+            hash,
             state_root: header.state_root,
             proposer: header.proposer,
             time: header.time,
@@ -77,11 +95,16 @@ impl BlockEvent {
             transaction_ids,
             details: None,
             receipts: Vec::new(),
+            position: EventPosition::after_block(header.height, hash, header.time),
+            header: None,
+            certificate: None,
+            verified: None,
         }
     }
 
-    /// Derives `sent_transactions` and the facts of `details` from the other fields.
+    /// Derives `position`, `sent_transactions` and the facts of `details` from the other fields.
     pub fn derive_facts(&mut self) {
+        self.position = EventPosition::from(&*self);
         self.sent_transactions = self.transactions.saturating_sub(self.reports);
         if let Some(details) = &mut self.details {
             TransactionDetail::derive_all(details, self.receipts.clone());
@@ -119,26 +142,50 @@ impl Alarm {
 
 /// The last block that a consumer of events has handled, written `HEIGHT:HASH:TIME`. A height alone
 /// does not show whether the chain went back. The time shows it before the chain has grown again.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+///
+/// The position of a payment is within its block, and is written `HEIGHT:HASH:TIME:INDEX:N`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct EventPosition {
     pub height: Height,
     pub hash: BlockHash,
     pub time: TimestampMs,
+    /// The index of a transaction in the block, and the number of a payment among those that the
+    /// transaction makes to one account. `None` after the whole block.
+    pub payment: Option<(u32, u32)>,
+}
+
+impl EventPosition {
+    pub const fn after_block(height: Height, hash: BlockHash, time: TimestampMs) -> Self {
+        Self {
+            height,
+            hash,
+            time,
+            payment: None,
+        }
+    }
+
+    /// The first block that is not completely handled.
+    pub fn next_height(&self) -> Height {
+        match self.payment {
+            Some(_) => self.height,
+            None => self.height.next(),
+        }
+    }
 }
 
 impl From<&BlockEvent> for EventPosition {
     fn from(block: &BlockEvent) -> Self {
-        Self {
-            height: block.height,
-            hash: block.hash,
-            time: block.time,
-        }
+        Self::after_block(block.height, block.hash, block.time)
     }
 }
 
 impl fmt::Display for EventPosition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}:{}", self.height.0, self.hash, self.time.0)
+        write!(f, "{}:{}:{}", self.height.0, self.hash, self.time.0)?;
+        if let Some((index, number)) = self.payment {
+            write!(f, ":{index}:{number}")?;
+        }
+        Ok(())
     }
 }
 
@@ -147,15 +194,34 @@ impl FromStr for EventPosition {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let parse = || {
-            let (height, rest) = text.split_once(':')?;
-            let (hash, time) = rest.split_once(':')?;
-            Some(Self {
-                height: Height(height.parse().ok().filter(|height| *height > 0)?),
-                hash: hash.parse().ok()?,
-                time: TimestampMs(time.parse().ok()?),
-            })
+            let mut parts = text.split(':');
+            let position = Self {
+                height: Height(parts.next()?.parse().ok().filter(|height| *height > 0)?),
+                hash: parts.next()?.parse().ok()?,
+                time: TimestampMs(parts.next()?.parse().ok()?),
+                payment: match parts.next() {
+                    Some(index) => Some((index.parse().ok()?, parts.next()?.parse().ok()?)),
+                    None => None,
+                },
+            };
+            parts.next().is_none().then_some(position)
         };
-        parse().ok_or("a position is HEIGHT:HASH:TIME, with these fields of a block event")
+        parse().ok_or(
+            "a position is HEIGHT:HASH:TIME, as in a block event, or HEIGHT:HASH:TIME:INDEX:N, as in a payment",
+        )
+    }
+}
+
+impl Serialize for EventPosition {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(self)
+    }
+}
+
+impl<'de> Deserialize<'de> for EventPosition {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let text = String::deserialize(deserializer)?;
+        text.parse().map_err(de::Error::custom)
     }
 }
 
@@ -168,6 +234,9 @@ pub struct Lagged {
 }
 
 impl Event {
+    /// The [names](Self::name) of all kinds. A later node may send others.
+    pub const NAMES: [&'static str; 5] = ["block", "snapshot", "sync", "alarm", "lagged"];
+
     /// The name of the server-sent event.
     pub const fn name(&self) -> &'static str {
         match self {

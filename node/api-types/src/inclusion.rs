@@ -30,7 +30,7 @@ pub struct InclusionProof {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 pub struct ReceiptPageProof {
-    /// The signed transaction, in hex.
+    /// The signed transaction, in hex. In an event, it is empty if an earlier transaction has this page.
     pub transaction: String,
     pub index: u32,
     pub outcome: Code,

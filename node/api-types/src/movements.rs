@@ -20,6 +20,9 @@ pub struct Movement {
     /// The account that receives. Null for a deposit, which its entry keeps.
     pub to: Option<Address>,
     pub amount: Amount,
+    /// Only from a client, in an event or a statement. It is false: no proof covers a movement.
+    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    pub verified: Option<bool>,
 }
 
 impl From<movement::Movement> for Movement {
@@ -29,6 +32,7 @@ impl From<movement::Movement> for Movement {
             from: one.from,
             to: one.to,
             amount: one.amount,
+            verified: None,
         }
     }
 }

@@ -230,7 +230,7 @@ pub struct TransactionDetail {
     #[serde(flatten)]
     #[cfg_attr(feature = "schema", schema(inline))]
     pub facts: TransactionFacts,
-    /// The proof that its block contains it. Only in a history with `?proof=true`.
+    /// The proof that its block contains it. Only in a history or an event with `?proof=true`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub inclusion: Option<InclusionProof>,
 }

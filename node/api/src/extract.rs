@@ -191,8 +191,8 @@ pub(super) struct EventsQuery {
     /// Begin with the block of this height. Default: the next one. The header `Last-Event-ID` takes precedence.
     #[param(value_type = Option<u64>)]
     pub from: Option<Height>,
-    /// In place of `from`: continue after the block with this HEIGHT:HASH:TIME, or fail with `chain_went_back` if the chain lacks it.
-    #[param(pattern = "^[1-9][0-9]*:[0-9a-f]{64}:[0-9]+$")]
+    /// In place of `from`: continue after this `position`, or fail with `chain_went_back` if the chain lacks its block. The position of a payment repeats its block.
+    #[param(pattern = "^[1-9][0-9]*:[0-9a-f]{64}:[0-9]+(:[0-9]+:[0-9]+)?$")]
     pub after: Option<String>,
     /// Only blocks with transactions that this account sent or received.
     #[param(value_type = Option<String>, pattern = "^((0[xX])?[0-9a-fA-F]{64}|[tT]{2}1[0-9a-zA-Z]{58})$")]
@@ -208,6 +208,9 @@ pub(super) struct EventsQuery {
     /// Include what each transaction does. Always true with `account` or `space`.
     #[serde(default)]
     pub details: bool,
+    /// Include each block's header and certificate, and the proof of each transaction in `details`.
+    #[serde(default)]
+    pub proof: bool,
 }
 
 /// Whether to describe transactions.

@@ -77,7 +77,7 @@ fn main() {
                 .iter()
                 .map(|order| request.send(&mut sender, genesis.as_ref(), &nodes, order))
                 .collect(),
-            "events" => request.follow(&nodes),
+            "events" => request.follow(genesis.as_ref(), &nodes),
             _ => client::from_any_node(nodes.clone(), |node| {
                 request.read(&ProofChecker::new(genesis.clone(), node), node, &nodes)
             })
@@ -144,7 +144,7 @@ impl Request {
         sent.map_or_else(failure, |answer| json!(answer))
     }
 
-    fn follow(&self, nodes: &[Client]) -> Value {
+    fn follow(&self, genesis: Option<&Genesis>, nodes: &[Client]) -> Value {
         let follower = self
             .after
             .as_ref()
@@ -157,7 +157,10 @@ impl Request {
             .account
             .as_ref()
             .map(|text| text.parse().expect("an address"));
-        let follower = account.into_iter().fold(follower, Follower::account);
+        let mut follower = account.into_iter().fold(follower, Follower::account);
+        if let (Some(genesis), Some(node)) = (genesis, nodes.first()) {
+            follower = follower.verifying(&ProofChecker::new(Some(genesis.clone()), node));
+        }
         let mut blocks = Vec::new();
         let on_event = |event| {
             let api::Event::Block(block) = event else {

@@ -11,6 +11,7 @@ mod approvals;
 mod archives;
 mod backups;
 mod by_hand;
+mod cancelling;
 mod client_readme;
 mod copies;
 mod crashes;

@@ -3,6 +3,7 @@
 mod ca_file;
 mod connector;
 mod credentials;
+mod events;
 mod failures;
 mod head;
 mod newest_block;
@@ -31,12 +32,11 @@ use ledger::units::Height;
 use redirect::{REDIRECTS_MAX, Redirect};
 use serde::{Serialize, de::DeserializeOwned};
 use std::{
-    io::{self, BufRead, Read},
     sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
 use ureq::{Agent, Body, RequestBuilder, SendBody, http::Response};
-use watched_stream::{PROBE_INTERVAL, WatchedStream};
+use watched_stream::PROBE_INTERVAL;
 
 /// How long a node may be silent by default.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -368,67 +368,6 @@ impl Client {
         Some(Readiness::of(&self.status(limit).ok()?))
     }
 
-    /// Passes the id and the data of each event to `on_event` until that returns false or the stream ends. Both can be empty. `query` is the
-    /// query string, see `/openapi.json`.
-    ///
-    /// # Errors
-    /// [`ErrorKind::Unreachable`], or `pruned` if the node does not have the first block.
-    pub fn events(&self, query: &str, on_event: impl FnMut(&str, &str) -> bool) -> Result {
-        self.events_while(query, || true, on_event)
-    }
-
-    /// Like [`Client::events`], but asks `keeps_waiting` whenever the stream is quiet.
-    pub(crate) fn events_while(
-        &self,
-        query: &str,
-        keeps_waiting: impl FnMut() -> bool,
-        mut on_event: impl FnMut(&str, &str) -> bool,
-    ) -> Result {
-        let path = format!("{}{query}", paths::EVENTS);
-        let answer = self.open(&path, None)?;
-        if !answer.status().is_success() {
-            let (status, body) = self.read_response(&path, answer)?;
-            return Err(self.error_from(&path, status, &body));
-        }
-        let node = self.clone().with_deadline(None);
-        let stream = WatchedStream {
-            body: answer.into_body().into_reader(),
-            is_node_alive: || node.fetch("/health", PROBE_INTERVAL).is_ok(),
-            keeps_waiting,
-        };
-        let mut reader = io::BufReader::new(stream);
-        let (mut id, mut data) = (String::new(), String::new());
-        loop {
-            let mut line = String::new();
-            let read = (&mut reader).take(RESPONSE_BYTES_MAX).read_line(&mut line);
-            if line.len() as u64 >= RESPONSE_BYTES_MAX {
-                let message = format!("an event of {} is larger than 64 MiB", self.label());
-                return Err(Error::new(ErrorKind::Refused, "too_large", message).help(
-                    "read the next block with `tintype query block`, and continue after it; or follow without details and filters",
-                ));
-            }
-            if read.is_err() || !line.ends_with('\n') {
-                break;
-            }
-            let line = line.trim_end_matches(['\r', '\n']);
-            match line.split_once(':') {
-                Some(("id", text)) => text.trim_start().clone_into(&mut id),
-                Some(("data", text)) => text.trim_start().clone_into(&mut data),
-                // An empty line ends the event. Other fields are comments or names.
-                None if line.is_empty() => {
-                    let is_event = !(id.is_empty() && data.is_empty());
-                    if is_event && !on_event(&id, &data) {
-                        break;
-                    }
-                    id.clear();
-                    data.clear();
-                }
-                _ => {}
-            }
-        }
-        Ok(())
-    }
-
     fn read_response(&self, path: &str, mut response: Response<Body>) -> Result<(u16, Vec<u8>)> {
         let body = response
             .body_mut()
@@ -506,7 +445,7 @@ mod tests {
 
     #[test]
     fn a_read_is_repeated_once_if_the_node_closes_the_connection() {
-        use std::io::Write;
+        use std::io::{self, BufRead, Write};
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let client = Client::new("n", &listener.local_addr().unwrap().to_string());
         let server = std::thread::spawn(move || {

@@ -92,16 +92,20 @@ impl SeenBlock {
                 Err(error) => return Err(error),
             };
         }
-        let Some(why) = why else {
-            return Ok(status);
-        };
-        let (seen, name, height) = (self.height, node.name(), head.height);
+        why.map_or(Ok(status), |why| {
+            Err(self.went_back(node, head.height, why))
+        })
+    }
+
+    /// The error for a node at `height` whose chain lacks this block.
+    pub(crate) fn went_back(&self, node: &Client, height: Height, why: &str) -> Error {
+        let (seen, name) = (self.height, node.name());
         let message = format!(
             "the chain went back: block {seen} was seen, but {name} is at height {height} {why}"
         );
-        Err(Error::new(ErrorKind::NotVerified, WENT_BACK_CODE, message)
+        Error::new(ErrorKind::NotVerified, WENT_BACK_CODE, message)
             .help("discard what came from the lost blocks, and start again")
-            .with_details(&json!({"seen_height": seen, "node_height": height})))
+            .with_details(&json!({"seen_height": seen, "node_height": height}))
     }
 
     /// Like [`Self::check`], but a restored chain passes if it continues after this block.

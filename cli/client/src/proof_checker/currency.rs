@@ -51,9 +51,29 @@ impl ProofChecker<'_> {
         if !matches!(self.wanted_state(None), WantedState::Present { .. }) {
             return Ok(None);
         }
+        Ok(Some(self.current_state()?.height))
+    }
+
+    /// The node's newest block, verified like any read of the present.
+    pub(crate) fn current_block(&self) -> Result<SeenBlock> {
+        let state = self.current_state()?;
+        // No certificate covers a header beside the state of the genesis.
+        let header = state.header.filter(|_| state.height > Height::GENESIS);
+        Ok(header.as_ref().map_or(
+            SeenBlock {
+                chain: Default::default(),
+                height: state.height,
+                hash: Default::default(),
+                time: Default::default(),
+            },
+            SeenBlock::from,
+        ))
+    }
+
+    fn current_state(&self) -> Result<StateProof> {
         let path = format!("{}?proof=true", paths::PARAMETERS);
         let (answer, _) = self.get_verified::<ChainParameters>(&path, &())?;
-        Ok(Some(answer.state_proof.height))
+        Ok(answer.state_proof)
     }
 
     /// Runs the lookup of a transaction or a block. No proof shows that there is none, so only a

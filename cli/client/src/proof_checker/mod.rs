@@ -171,10 +171,14 @@ impl<'a> ProofChecker<'a> {
 
     /// A checker with the same trust, for the answers of another node.
     pub fn asking<'b>(&self, client: &'b Client) -> ProofChecker<'b> {
+        self.with_client(Some(client))
+    }
+
+    pub(crate) fn with_client<'b>(&self, client: Option<&'b Client>) -> ProofChecker<'b> {
         ProofChecker {
             genesis: self.genesis.clone(),
             trusted_block: self.trusted_block,
-            client: Some(client),
+            client,
             height: self.height,
             allow_unverified: self.allow_unverified,
             allow_incomplete: self.allow_incomplete,

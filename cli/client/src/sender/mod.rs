@@ -25,7 +25,7 @@ mod turn;
 pub use notes::forget_note;
 pub use recipients::NEW_ADDRESS_CODE;
 
-use crate::{Client, Error, ErrorKind, NodePool, Result, paths};
+use crate::{CANCELLED_CODE, CancelToken, Client, Error, ErrorKind, NodePool, Result, paths};
 use api_types::{DryRun, TransactionAnswer};
 use delivery::{Delivered, Delivery, SUBMIT_TIMEOUT};
 use ledger::{
@@ -95,6 +95,7 @@ pub struct Sender {
     pays_again: bool,
     confirmed: Arc<Mutex<ConfirmedAddresses>>,
     accepts_new_addresses: bool,
+    cancel: CancelToken,
 }
 
 impl Drop for Sender {
@@ -133,6 +134,7 @@ impl Sender {
             pays_again: false,
             confirmed: Arc::default(),
             accepts_new_addresses: false,
+            cancel: CancelToken::default(),
         })
     }
 
@@ -143,6 +145,38 @@ impl Sender {
         self.chain = genesis.chain_id();
         self.trust = SenderTrust::given(genesis);
         self
+    }
+
+    /// Once the token is cancelled, calls send nothing new, and end with [`CANCELLED_CODE`] unless
+    /// they have a result. As after a timeout, a transaction in the details may still be committed.
+    #[must_use]
+    pub fn cancelled_by(mut self, token: CancelToken) -> Self {
+        self.cancel = token;
+        self
+    }
+
+    fn refuse_if_cancelled(&self) -> Result {
+        if self.cancel.is_cancelled() {
+            return Err(Error::failed(CANCELLED_CODE, "the sender was cancelled"));
+        }
+        Ok(())
+    }
+
+    /// A cancelled call ends as if its time were over.
+    fn name_cancellation(&self, mut error: Error) -> Error {
+        if let (Err(cancelled), Some(last_valid)) =
+            (self.refuse_if_cancelled(), error.details.get("last_valid"))
+            && error
+                .details
+                .get("status")
+                .is_some_and(|status| status != "failed")
+        {
+            error.message = format!(
+                "{cancelled}; its transaction may still be committed until height {last_valid}"
+            );
+            (error.kind, error.code) = (cancelled.kind, cancelled.code);
+        }
+        error
     }
 
     /// A sender that pays although an identical call of this one was left undecided.
@@ -172,6 +206,7 @@ impl Sender {
             settled: Cell::new(None),
             call_name: self.call_name.clone(),
             confirmed: self.confirmed.clone(),
+            cancel: self.cancel.clone(),
             ..*self
         }
     }
@@ -238,6 +273,7 @@ impl Sender {
             chain: self.chain,
             trust: &self.trust,
             deadline: first.deadline(),
+            cancel: &self.cancel,
             spreads_pending: self.spreads_pending,
         }
     }
@@ -294,6 +330,7 @@ impl Sender {
             };
             payment.run()
         })
+        .map_err(|error| self.name_cancellation(error))
     }
 
     /// Like [`Sender::send`], but the chain applies the operations once for this account and
@@ -338,6 +375,7 @@ impl Sender {
             transaction.account(),
             &transaction.operations,
             || {
+                self.refuse_if_cancelled()?;
                 self.announce(signed)?;
                 let delivered = Delivery::new(&nodes, signed, wait, None, None).run()?;
                 if matches!(delivered, Delivered::Proven(_)) {
@@ -346,6 +384,7 @@ impl Sender {
                 check_outcome(delivered.verdict(), wait)
             },
         )
+        .map_err(|error| self.name_cancellation(error))
     }
 
     /// Asks the node what a transaction would do in the next block. Nothing is sent.

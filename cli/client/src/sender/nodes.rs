@@ -2,8 +2,8 @@
 
 use super::trust::SenderTrust;
 use crate::{
-    Client, Error, ErrorKind, NodeHead, NodePool, ProofChecker, Result, Retry, SeenBlock, paths,
-    pool::others_at,
+    CancelToken, Client, Error, ErrorKind, NodeHead, NodePool, ProofChecker, Result, Retry,
+    SeenBlock, paths, pool::others_at,
 };
 use api_types::Status;
 use ledger::{block::Header, hash::ChainId, units::Height};
@@ -19,12 +19,17 @@ pub(super) struct SenderNodes<'a> {
     pub chain: ChainId,
     pub trust: &'a SenderTrust,
     pub deadline: Option<Instant>,
+    /// Ends the time early.
+    pub cancel: &'a CancelToken,
     /// Whether a transaction that stays pending goes to other nodes, too.
     pub spreads_pending: bool,
 }
 
 impl SenderNodes<'_> {
     pub fn time_left(&self) -> Option<Duration> {
+        if self.cancel.is_cancelled() {
+            return Some(Duration::ZERO);
+        }
         let left = |deadline: Instant| deadline.saturating_duration_since(Instant::now());
         self.deadline.map(left)
     }

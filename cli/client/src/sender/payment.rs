@@ -59,6 +59,7 @@ impl Payment<'_> {
         loop {
             attempt += 1;
             let (signed, turn) = self.sign()?;
+            self.sender.refuse_if_cancelled()?;
             self.sender.announce(&signed)?;
             let note = self
                 .notes()

@@ -1,14 +1,14 @@
-//! A follower waits for a node that is behind, and fails if the chain went back.
+//! A follower waits for a node that is behind, and fails if the chain went back or an event is unreadable.
 
 use super::*;
-use crate::{ErrorKind, Follower, Result, WENT_BACK_CODE};
+use crate::{CancelToken, ErrorKind, Follower, Result, WENT_BACK_CODE};
 use api_types::Event;
 use std::ops::ControlFlow;
 
 fn block(height: u8) -> String {
     let event = json!({
         "event": "block", "height": height, "round": 0, "hash": hash(height), "state_root": hash(3),
-        "proposer": hash(2), "time": u64::from(height) * 10, "transactions": 0,
+        "proposer": hash(2), "time": u64::from(height) * 10, "transactions": 0, "details": [],
     });
     format!("id: {height}\ndata: {event}\n\n")
 }
@@ -64,17 +64,49 @@ fn every_proof_that_the_chain_went_back_ends_the_follower() {
         (status(9, 99, 90), 9),
         (status(12, 12, 120), 99),
     ] {
-        // With a filter that selects nothing, a node sends only ids.
-        for stream in [block(9), "id: 9\n\n".into()] {
-            let error = follow(stream, std::slice::from_ref(&status), ninth).unwrap_err();
-            assert_eq!(
-                (error.kind, &*error.code),
-                (ErrorKind::NotVerified, WENT_BACK_CODE)
-            );
-            assert_eq!(
-                json!(error.details),
-                json!({"seen_height": 9, "node_height": status["height"]})
-            );
-        }
+        let error = follow(block(9), std::slice::from_ref(&status), ninth).unwrap_err();
+        assert_eq!(
+            (error.kind, &*error.code),
+            (ErrorKind::NotVerified, WENT_BACK_CODE)
+        );
+        assert_eq!(
+            json!(error.details),
+            json!({"seen_height": 9, "node_height": status["height"]})
+        );
     }
+}
+
+#[test]
+fn an_unreadable_event_is_an_error_and_an_unknown_kind_is_not() {
+    for data in ["{", "7", "{}", r#"{"event": "block", "height": "9"}"#] {
+        let stream = format!("data: {data}\n\n{}", block(10));
+        assert_eq!(follow(stream, &[], 9).unwrap_err().code, "bad_answer");
+    }
+    let stream = format!(
+        "id: 9\n\ndata: {}\n\n{}",
+        json!({"event": "news"}),
+        block(10)
+    );
+    assert_eq!(follow(stream, &[], 9).unwrap(), [10]);
+}
+
+#[test]
+fn payments_need_a_checker() {
+    let mut follower = Follower::from_height(ledger::units::Height(1));
+    let account = ledger::hash::Address([2; 32]);
+    let followed = follower.payments(account, Vec::new, |_| ControlFlow::Break(()));
+    assert_eq!(followed.unwrap_err().code, "unverified");
+}
+
+#[test]
+fn a_follower_that_waits_for_its_node_can_be_cancelled() {
+    let token = CancelToken::default();
+    let cancel = token.clone();
+    let down = node(move |_, _| {
+        cancel.cancel();
+        page(503, &error("not_ready").to_string())
+    });
+    let mut follower = Follower::from_height(ledger::units::Height(1)).cancelled_by(token);
+    let followed = follower.run(|| vec![down.clone()], |event| panic!("{event:?}"));
+    assert_eq!(followed, Ok(()));
 }

@@ -4,13 +4,18 @@ use crate::{
     blocks::{add_movements, detail},
     extract::EventsQuery,
     handle::NodeView,
-    types::{BlockEvent, Receipt},
+    inclusion::BlockProofs,
+    types::{BlockEvent, Receipt, TransactionDetail},
 };
 use ledger::{
     block::CommittedBlock,
     state::{block_subjects, entries::Key, failed_calls, legacy::transaction_id},
+    units::Height,
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::OnceLock,
+};
 
 /// A block in which any number of filters can look up their transactions.
 pub(super) struct IndexedBlock {
@@ -18,10 +23,14 @@ pub(super) struct IndexedBlock {
     /// The positions of the transactions that are about each subject.
     positions: BTreeMap<Key, Vec<u32>>,
     reports: u64,
+    /// How many earlier blocks the node had when it read this one.
+    pub kept_blocks: u64,
+    /// Made by the first stream that sends a proof.
+    proofs: OnceLock<BlockProofs>,
 }
 
 impl IndexedBlock {
-    pub(super) fn new(committed: CommittedBlock) -> Self {
+    pub(super) fn new(committed: CommittedBlock, earliest: Height) -> Self {
         let mut positions = BTreeMap::<Key, Vec<u32>>::new();
         for (position, subjects) in (0..).zip(block_subjects(&committed)) {
             for subject in subjects {
@@ -31,15 +40,17 @@ impl IndexedBlock {
         let all = committed.block.transactions.iter();
         let reports = all.filter(|one| one.transaction.is_made_by_node()).count() as u64;
         Self {
+            kept_blocks: committed.block.header.height.0.saturating_sub(earliest.0),
             committed,
             positions,
             reports,
+            proofs: OnceLock::new(),
         }
     }
 
-    /// Roughly the memory that it takes.
+    /// Roughly the memory that it takes, with its tree.
     pub(super) fn bytes(&self) -> usize {
-        const BYTES_PER_ITEM: usize = 256;
+        const BYTES_PER_ITEM: usize = 320;
         let all = &self.committed.block.transactions;
         let encoded: usize = all.iter().map(|one| ledger::codec::encode(one).len()).sum();
         encoded + BYTES_PER_ITEM * (all.len() + self.positions.len())
@@ -66,33 +77,61 @@ impl IndexedBlock {
             .collect()
     }
 
-    /// The event with the details of the transactions at these positions.
-    pub(super) fn event(
-        &self,
-        node: &dyn NodeView,
-        selected: &[u32],
-        has_details: bool,
-    ) -> BlockEvent {
-        let committed = &self.committed;
-        let (header, all) = (&committed.block.header, &committed.block.transactions);
-        let details = || selected.iter().filter_map(|at| detail(committed, *at));
+    /// The event with the ids of the transactions at these positions.
+    pub(super) fn summary(&self, selected: &[u32], has_proof: bool) -> BlockEvent {
+        let CommittedBlock {
+            block, certificate, ..
+        } = &self.committed;
+        let (header, all) = (&block.header, &block.transactions);
         let ids = selected
             .iter()
             .map(|at| transaction_id(header.protocol_version, &all[*at as usize]));
         let mut event = BlockEvent {
             transactions: all.len() as u64,
             reports: self.reports,
-            details: has_details.then(|| details().collect()),
-            ..BlockEvent::new(header, committed.certificate.round, ids.collect())
+            header: has_proof.then(|| Box::new(header.clone())),
+            certificate: has_proof.then(|| Box::new(certificate.clone())),
+            ..BlockEvent::new(header, certificate.round, ids.collect())
         };
-        if has_details {
-            event.receipts = Receipt::all_in(all, selected);
-        }
         event.derive_facts();
-        if let Some(details) = &mut event.details {
-            add_movements(node, committed, details);
-        }
         event
+    }
+
+    /// The event with the details of the transactions at these positions.
+    pub(super) fn event(
+        &self,
+        node: &dyn NodeView,
+        selected: &[u32],
+        has_proof: bool,
+    ) -> BlockEvent {
+        let committed = &self.committed;
+        let mut event = self.summary(selected, has_proof);
+        let mut details = Vec::from_iter(selected.iter().filter_map(|at| detail(committed, *at)));
+        event.receipts = Receipt::all_in(&committed.block.transactions, selected);
+        TransactionDetail::derive_all(&mut details, event.receipts.clone());
+        add_movements(node, committed, &mut details);
+        if has_proof {
+            self.add_proofs(&mut details);
+        }
+        event.details = Some(details);
+        event
+    }
+
+    /// Each page of receipts is sent once, or an event would grow with the square of its calls.
+    fn add_proofs(&self, details: &mut [TransactionDetail]) {
+        let proofs = self
+            .proofs
+            .get_or_init(|| BlockProofs::new(&self.committed));
+        let mut sent_pages = BTreeSet::new();
+        for detail in details {
+            detail.inclusion = proofs.inclusion(detail.index);
+            if let Some(inclusion) = &mut detail.inclusion
+                && let Some(page) = &mut inclusion.receipt_page
+                && !sent_pages.insert(page.index)
+            {
+                page.transaction = String::new();
+            }
+        }
     }
 }
 
@@ -110,7 +149,7 @@ impl Filter {
         self.query.details || self.has_filter()
     }
 
-    /// The positions of the selected transactions. `None` if the client gets no event for this block.
+    /// The positions of the selected transactions. `None` if there is a filter, and nothing matches.
     pub(super) fn select(&self, block: &IndexedBlock) -> Option<Vec<u32>> {
         let in_space = (self.query.space.as_ref()).map(|space| self.in_space(block, space));
         let selected: Vec<u32> = match (self.query.account, in_space) {

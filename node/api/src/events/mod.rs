@@ -2,7 +2,8 @@
 //!
 //! Each block has its height as its id. A client that comes back with the last id that it has seen gets all blocks after it, also from
 //! another node, because blocks that are not new any more are read from the log. So a client misses no block and gets none twice. Other
-//! events have no id, and are sent only as they happen.
+//! events have no id, and are sent only as they happen. A filter leaves out most of the blocks in
+//! which it selects nothing.
 //!
 //! A restored chain's stream reaches back into its [past](node_folder::past). If the restore undid blocks,
 //! their heights are used again. A client with a position then gets an error, and one that has only
@@ -45,9 +46,12 @@ use tokio::{
 /// A comment line is sent after this long without an event, so that a dead connection is noticed.
 /// Proxies close a silent one, nginx after 60 s.
 const KEEP_ALIVE: Duration = Duration::from_secs(15);
-/// A client whose filter selects nothing gets the id of a block this often. So it knows where to continue, even if the node then removes old
-/// blocks.
-const ID_INTERVAL: u64 = 100;
+/// While its filter selects nothing, a client gets a block without transactions this often. So it
+/// can continue from there, even if the node then removes old blocks.
+const POSITION_INTERVAL: Duration = Duration::from_secs(5);
+/// The same in blocks, for a fast chain and for a stream that catches up. A node that keeps fewer
+/// than four times as many sends them more often.
+const POSITION_INTERVAL_BLOCKS: u64 = 100;
 /// The header with the id of the last event that the client has seen. Browsers send it by themselves.
 const LAST_EVENT_ID: &str = "last-event-id";
 
@@ -76,6 +80,8 @@ struct Listener {
     branch_poll: Interval,
     /// Whether an event has come since the last tick of `branch_poll`.
     has_news: bool,
+    /// The last block that was read from the log and sent, and when.
+    last_sent: Option<(Height, Instant)>,
     /// Keeps the stream's slot.
     _lease: Lease,
 }
@@ -178,6 +184,7 @@ pub(super) async fn events(
         events,
         branch_poll,
         has_news: false,
+        last_sent: None,
     };
     let events = stream::unfold(listener, async |mut listener| {
         let event = listener.next().await?;
@@ -209,27 +216,30 @@ impl StreamStart {
         let next = match self {
             Self::Next => latest.next(),
             Self::At(height) => height.max(Height(1)),
-            Self::After(seen) => seen.height.next(),
+            Self::After(seen) => seen.next_height(),
         };
         // Says so at once if the node does not have this block any more.
         let first = (next <= latest).then(|| past::block(node, &BlockName::Height(next)));
         let future = |asked| Err(ReadError::Future { asked, latest }.into());
         let is_on_chain = match (self, first.transpose()?, head) {
+            (Self::After(seen), Some(first), _) if next == seen.height => {
+                first.block.header.hash() == seen.hash
+            }
             (Self::After(seen), Some(first), _) => first.block.header.parent == seen.hash,
             (Self::After(seen), _, Some(head)) if latest == seen.height => head.hash() == seen.hash,
             // A node that is only behind has an earlier block.
             (Self::After(seen), _, Some(head)) if head.time > seen.time => false,
             (Self::After(seen), ..) => return future(seen.height),
             // The client has followed another chain, or a later moment of this one.
-            _ if next.0 > latest.0.saturating_add(ID_INTERVAL) => return future(next),
+            _ if next.0 > latest.0.saturating_add(FUTURE_BLOCKS_MAX) => return future(next),
             _ => true,
         };
-        if is_on_chain {
+        let (false, Self::After(seen)) = (is_on_chain, self) else {
             return Ok((next, latest));
-        }
+        };
         let message = format!(
             "the chain went back: block {} was seen, but this node does not have that block and is at height {latest}",
-            next.previous().unwrap_or_default()
+            seen.height
         );
         let help = "discard what came from the lost blocks, and start again";
         Err(ApiError::new(
@@ -244,6 +254,8 @@ impl StreamStart {
 /// How far a replaced chain is assumed to have got beyond the sources of its restore, such as a
 /// backup that was behind. An idle chain makes so many blocks in almost three hours.
 const UNKNOWN_BLOCKS_MAX: u64 = 10_000;
+/// A stream can begin this many blocks ahead of the node, which may only be behind.
+const FUTURE_BLOCKS_MAX: u64 = 100;
 /// How often a waiting stream checks whether the chain has left this node's branch.
 const BRANCH_POLL: Duration = Duration::from_secs(1);
 
@@ -277,8 +289,10 @@ impl Listener {
                 let height = self.next;
                 let event = self.read_event(height).await.ok()?;
                 self.next = height.next();
-                let needs_id = height.0.is_multiple_of(ID_INTERVAL);
-                event.or_else(|| needs_id.then(|| text::only_id(height)))
+                if event.is_some() {
+                    self.last_sent = Some((height, Instant::now()));
+                }
+                event
             } else {
                 let event = self.receive().await?;
                 self.select(&event)
@@ -322,7 +336,7 @@ impl Listener {
             return None;
         }
         self.newest = height;
-        if self.filter.has_details() || height > self.next {
+        if self.filter.has_details() || self.filter.query.proof || height > self.next {
             return None;
         }
         self.next = height.next();
@@ -331,14 +345,16 @@ impl Listener {
         self.recent.get(height).plain.get_or_init(encode).clone()
     }
 
-    /// The event of a block in the log. `None` if the client did not ask for any of its transactions.
+    /// The event of a block in the log. `None` if the client gets none for this block.
     async fn read_event(&self, height: Height) -> Result<Option<Bytes>, ApiError> {
         let (api, shared) = (&self.api, self.recent.get(height));
         let read = async || {
             // A stream without matching blocks would otherwise read as fast as it can.
             let _permit = api.limits.replays.acquire().await;
             let indexed = api.read(move |node| {
-                let block = IndexedBlock::new(past::block(node, &BlockName::Height(height))?);
+                let block = past::block(node, &BlockName::Height(height))?;
+                let earliest = node.chain()?.searched_from().unwrap_or(height);
+                let block = IndexedBlock::new(block, earliest);
                 Ok((block.bytes(), block))
             });
             let (bytes, block) = indexed.await?;
@@ -346,16 +362,43 @@ impl Listener {
             Ok::<_, ApiError>(Arc::new(block))
         };
         let block = Arc::clone(shared.indexed.get_or_try_init(read).await?);
+        let has_proof = self.filter.query.proof;
         let Some(selected) = self.filter.select(&block) else {
-            return Ok(None);
+            if !self.needs_position(height, block.kept_blocks) {
+                return Ok(None);
+            }
+            let mut event = block.summary(&[], has_proof);
+            event.details = Some(Vec::new());
+            return Ok(text::encode(&types::Event::Block(event)));
         };
-        let has_details = self.filter.has_details();
+        let (has_details, recent) = (self.filter.has_details(), Arc::clone(&self.recent));
         let _permit = api.limits.replays.acquire().await;
         api.read(move |node| {
-            let event = block.event(node, &selected, has_details);
-            Ok(text::encode(&types::Event::Block(event)))
+            if has_details {
+                let event = block.event(node, &selected, has_proof);
+                return Ok(text::encode(&types::Event::Block(event)));
+            }
+            let encode = || {
+                let event = types::Event::Block(block.summary(&selected, has_proof));
+                text::encode(&event).inspect(|text| recent.add_bytes(height, text.len()))
+            };
+            let text = if has_proof {
+                &shared.certified
+            } else {
+                &shared.plain
+            };
+            Ok(text.get_or_init(encode).clone())
         })
         .await
+    }
+
+    /// Whether to send a block of which the filter selects nothing.
+    fn needs_position(&self, height: Height, kept_blocks: u64) -> bool {
+        let is_old = |(last, sent_at): (Height, Instant)| {
+            height >= last.after(kept_blocks / 4) || sent_at.elapsed() >= POSITION_INTERVAL
+        };
+        height.0.is_multiple_of(POSITION_INTERVAL_BLOCKS)
+            || height == self.newest && self.last_sent.is_none_or(is_old)
     }
 
     /// Makes a large event count against the memory of all streams.

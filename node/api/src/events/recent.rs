@@ -19,6 +19,8 @@ pub(super) struct SharedBlock {
     pub indexed: OnceCell<Arc<IndexedBlock>>,
     /// The event of the streams without details.
     pub plain: OnceLock<Option<Bytes>>,
+    /// The same event with its header and certificate.
+    pub certified: OnceLock<Option<Bytes>>,
 }
 
 #[derive(Default)]

@@ -2,15 +2,16 @@
 
 use crate::types;
 use axum::body::Bytes;
-use ledger::units::Height;
 
 /// Some proxies and browsers hold the head of an answer back until its body begins.
 pub(super) const OPENING: Bytes = Bytes::from_static(b": open\n\n");
 pub(super) const EMPTY_COMMENT: Bytes = Bytes::from_static(b":\n\n");
-
-pub(super) fn only_id(height: Height) -> Bytes {
-    format!("id: {height}\n\n").into()
-}
+/// JSON allows these in a string, such as a memo, but many readers of lines split at them.
+const UNICODE_LINE_BREAKS: [(char, &str); 3] = [
+    ('\u{85}', "\\u0085"),
+    ('\u{2028}', "\\u2028"),
+    ('\u{2029}', "\\u2029"),
+];
 
 pub(super) fn encode(event: &types::Event) -> Option<Bytes> {
     let id = match event {
@@ -22,6 +23,11 @@ pub(super) fn encode(event: &types::Event) -> Option<Bytes> {
     let data = data.inspect_err(|error| tracing::warn!(target: "node::api::events", %error, name, "failed to encode an event"));
     let id = id.map_or_else(String::new, |height| format!("id: {height}\n"));
     // JSON has line breaks only between its tokens, and only where it was passed on as it came.
-    let data = data.ok()?.replace(['\n', '\r'], " ");
+    let mut data = data.ok()?.replace(['\n', '\r'], " ");
+    for (line_break, escaped) in UNICODE_LINE_BREAKS {
+        if data.contains(line_break) {
+            data = data.replace(line_break, escaped);
+        }
+    }
     Some(format!("event: {name}\n{id}data: {data}\n\n").into())
 }
