@@ -4,6 +4,7 @@ import json
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from itertools import islice
+from threading import Timer
 from typing import Any
 
 from harness.program import HTTP, TIMEOUT_SECONDS, eventually, request, stop
@@ -38,6 +39,10 @@ class Streams(Scene):
     def lines(self, options: str) -> Iterator[Any]:
         process = self.program.spawn(f"events {options}")
         self.addCleanup(stop, process)
+        # A stream that lacks a line would otherwise keep the test waiting for ever.
+        timer = Timer(TIMEOUT_SECONDS, process.kill)
+        timer.start()
+        self.addCleanup(timer.cancel)
         return map(json.loads, process.stdout or ())
 
 
@@ -146,14 +151,14 @@ class Payments(Streams):
             event["details"].append(event["details"][-1])
             event["transaction_ids"].append(event["transaction_ids"][-1])
 
-        def apply_all(event: Any) -> None:
-            for one in event["details"]:
-                one["outcome"] = one["inclusion"]["outcome"] = "applied"
-
+        block = json.loads(self.first_data(f"from={self.height}&details=true&proof=true"))
+        [failed] = (one for one in block["details"] if one["outcome"] != "applied")
+        as_applied = failed | {"outcome": "applied", "inclusion": failed["inclusion"] | {"outcome": "applied"}}
         truth = self.payments("--dir a")
         lies: list[tuple[str, Callable[[Any], Any]]] = [
             ("verification_failed", repeat),
-            ("verification_failed", apply_all),
+            ("verification_failed", lambda event: event.update(details=[failed], transaction_ids=[failed["id"]])),
+            ("verification_failed", lambda event: event.update(details=[as_applied], transaction_ids=[failed["id"]])),
             ("verification_failed", lambda event: detail(event)["operations"][0].update(amount=500)),
             ("verification_failed", lambda event: event.update(time=1)),
             ("verification_failed", lambda event: event.pop("details")),
