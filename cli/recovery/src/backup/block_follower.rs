@@ -9,14 +9,12 @@ use crate::{
     place::BackupPlace,
     trust::{Trust, forked},
 };
-use client::{Client, Error, Result, light_block};
+use client::{Client, Error, Result, first_valid_answer, light_block};
 use ledger::{block::Header, light::HeaderPath, units::Height};
 
 /// A smaller segment is written again with the next blocks, so that a quiet chain makes few objects.
 const SEGMENT_BYTES_MIN: usize = 128 << 10;
 pub const NEW_PLACE: &str = "keep this backup, and start another one in a new folder or prefix";
-/// Only [`BlockFollower::store_more`] fails with this code, and the backup handles it.
-pub const FELL_BEHIND: &str = "fell_behind";
 
 /// Where the blocks of a backup go on.
 pub enum Resumed {
@@ -96,13 +94,11 @@ impl BlockFollower {
     }
 
     /// Stores the next blocks, if there are any. After a failure it can be called again. The failure
-    /// [`FELL_BEHIND`] says that all nodes have pruned them.
+    /// `pruned` says that all nodes have pruned them.
     pub fn store_more(&mut self, nodes: &[Client]) -> Result {
-        let blocks = from_any_unless_pruned(nodes, |node| {
+        let blocks = first_valid_answer(nodes, |node| {
             fetch_after(node, &self.last, &mut self.tail.validators)
         })?;
-        let pruned = || format!("all nodes have pruned block {}", self.last.height.next());
-        let blocks = blocks.ok_or_else(|| Error::failed(FELL_BEHIND, pruned()))?;
         let Some(last) = blocks.last().map(|block| block.block.header.clone()) else {
             return Ok(());
         };

@@ -22,7 +22,7 @@ use crate::{
     place::BackupPlace,
     trust::{Trust, forked},
 };
-use block_follower::{BlockFollower, FELL_BEHIND, NEW_PLACE, Resumed, stored_header};
+use block_follower::{BlockFollower, NEW_PLACE, Resumed, stored_header};
 use client::{Client, Error, ErrorKind, Result, SeenBlock, WENT_BACK_CODE, api, paths};
 use ledger::{
     block::{CommittedBlock, Header},
@@ -155,13 +155,13 @@ impl Backup<'_> {
         self.store_older(&mut older, OLDER_AT_START);
         self.report_older(&mut older);
         match self.store_blocks(&mut follower, &(self.nodes)()?) {
-            Err(failure) if failure.code != FELL_BEHIND => return Err(failure),
+            Err(failure) if failure.code != "pruned" => return Err(failure),
             _ => {}
         }
         loop {
             let ended = self.follow_both(place, &mut follower, &mut cursor, &mut older);
             match ended {
-                Err(failure) if failure.code == FELL_BEHIND => {}
+                Err(failure) if failure.code == "pruned" => {}
                 ended => return ended.map_err(|failure| failure.help(NEW_PLACE)),
             }
             older.plan_again();
@@ -409,16 +409,9 @@ impl Backup<'_> {
                 Ok(())
             };
             match step() {
-                Err(failure)
-                    if failure.kind == ErrorKind::NotVerified || failure.code == "other_chain" =>
-                {
-                    return Err(failure);
-                }
+                Err(failure) if ends_backup(&failure) => return Err(failure),
                 _ if is_last => return Ok(()),
-                Err(failure) if failure.code == FELL_BEHIND => return Err(failure),
-                Err(failure) if failure.code == "pruned" => {
-                    return Err(Error::failed(FELL_BEHIND, failure.message));
-                }
+                Err(failure) if failure.code == "pruned" => return Err(failure),
                 done => self.report_once(BackupJob::Blocks, done.err(), &mut reported),
             }
             stored.store(follower.last.height.0, Relaxed);
@@ -448,6 +441,11 @@ impl Backup<'_> {
         }
         *reported = failure;
     }
+}
+
+/// Narrower than [`client::Retry::Never`]: a backup outlasts a full disk or a refused token.
+fn ends_backup(failure: &Error) -> bool {
+    failure.kind == ErrorKind::NotVerified || failure.code == "other_chain"
 }
 
 fn chain_of(nodes: &[Client]) -> Result<ChainId> {

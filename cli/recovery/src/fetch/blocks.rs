@@ -42,12 +42,15 @@ pub fn fetch_header(nodes: &[Client], height: Height) -> Result<LightBlock> {
 
 /// Like [`fetch_header`]. If all nodes have pruned it, returns the next header that one has.
 pub fn fetch_header_or_later(nodes: &[Client], height: Height) -> Result<LightBlock> {
-    fetch_header(nodes, height).or_else(|failure| {
-        let later = nodes
-            .iter()
-            .filter_map(|node| light_block_or_later(node, height).ok());
-        later.min_by_key(|block| block.header.height).ok_or(failure)
-    })
+    fetch_header(nodes, height)
+        .or_else(|failure| Ok(lowest_header_from(nodes, height).ok_or(failure)?.1))
+}
+
+/// The lowest header from `height` on that any node has, with that node.
+pub fn lowest_header_from(nodes: &[Client], height: Height) -> Option<(&Client, LightBlock)> {
+    let ask = |node| Some((node, light_block_or_later(node, height).ok()?));
+    let answers = nodes.iter().filter_map(ask);
+    answers.min_by_key(|(_, block)| block.header.height)
 }
 
 /// Requests an encoded list.

@@ -3,3 +3,5 @@
 pub(crate) mod blocks;
 pub mod node_snapshot;
 pub mod parallel_requests;
+
+pub use blocks::lowest_header_from;

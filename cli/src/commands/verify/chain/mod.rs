@@ -16,9 +16,7 @@ use crate::{
     testnet::create::now,
 };
 use clap::Args;
-use client::{
-    Client, ProbedNode, first_valid_answer, light_block, light_block_or_later, probe_all,
-};
+use client::{Client, ProbedNode, first_valid_answer, light_block, probe_all};
 use ledger::{
     genesis::Genesis,
     hash::BlockHash,
@@ -28,6 +26,7 @@ use ledger::{
     text::secrets::without_passwords,
     units::Height,
 };
+use recovery::fetch::lowest_header_from;
 use serde::Serialize;
 use std::{cmp::Reverse, collections::BTreeMap, str::FromStr, time::Duration};
 
@@ -237,13 +236,6 @@ impl RespondingNodes {
         })
     }
 
-    /// The lowest header from `height` on that a node has.
-    fn fetch_or_later(&self, height: Height) -> Option<(&Client, LightBlock)> {
-        let ask = |client| Some((client, light_block_or_later(client, height).ok()?));
-        let answers = self.clients.iter().filter_map(ask);
-        answers.min_by_key(|(_, block)| block.header.height)
-    }
-
     /// Requests a header from each node until one has it, since old headers are not kept everywhere. Returns the node, too.
     fn fetch(&self, height: Height) -> Result<(&Client, LightBlock)> {
         let mut refusals = Vec::new();
@@ -308,7 +300,7 @@ fn follow_chain<'a>(
     let (first, target) = fetch(height)?;
     let mut kept_by = BTreeMap::new();
     let or_later = |height| {
-        let (client, block) = nodes.fetch_or_later(height)?;
+        let (client, block) = lowest_header_from(&nodes.clients, height)?;
         kept_by.insert(block.header.height, client);
         Some(block)
     };
