@@ -36,6 +36,8 @@ pub struct Failure {
     pub help: Cow<'static, str>,
     /// Partial results, printed beside `error` in the JSON document.
     pub details: Map<String, Value>,
+    /// Whether the message says that the folder has no testnet, although the code is another one.
+    pub names_missing_testnet: bool,
 }
 
 pub type Result<T = ()> = std::result::Result<T, Failure>;
@@ -48,6 +50,7 @@ impl Failure {
             message: message.into(),
             help: Cow::Borrowed(""),
             details: Map::new(),
+            names_missing_testnet: false,
         }
     }
 
@@ -149,11 +152,9 @@ impl From<client::Error> for Failure {
             _ => error.help,
         };
         Self {
-            exit,
-            code: error.code,
-            message: error.message,
             help,
             details: error.details,
+            ..Self::new(exit, error.code, error.message)
         }
     }
 }

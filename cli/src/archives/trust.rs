@@ -56,12 +56,16 @@ impl TrustArgs {
                 return error.into();
             }
             let dir = context.dir.display();
-            let message = match context.dir.exists() && context.dir_given {
+            let is_chosen = context.dir.exists() && context.dir_given;
+            let message = match is_chosen {
                 true => format!("cannot verify the snapshot: there is no genesis.json in {dir}"),
                 false => format!("no testnet in {dir}, so there is no genesis.json to verify a snapshot with"),
             };
-            Failure::usage(message)
-                .help("set --dir to the folder with the chain's genesis.json, --genesis to the file, or --trust to a block")
+            let failure = Failure {
+                names_missing_testnet: !is_chosen,
+                ..Failure::usage(message)
+            };
+            failure.help("set --dir to the folder with the chain's genesis.json, --genesis to the file, or --trust to a block")
         })?;
         Ok(Trust::Genesis(Box::new(genesis)))
     }

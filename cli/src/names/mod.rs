@@ -213,7 +213,11 @@ impl Names {
         if !self.dir().exists() {
             let (name, dir) = (concealed(name), self.dir().display());
             let message = format!("no key named {name:?}: there is no testnet in {dir}");
-            return Err(Failure::not_found(message).help(
+            let failure = Failure {
+                names_missing_testnet: true,
+                ..Failure::not_found(message)
+            };
+            return Err(failure.help(
                 "create a testnet with `tintype testnet`, set --dir to the folder with your keys, or create a key with `tintype keys add NAME`",
             ));
         }

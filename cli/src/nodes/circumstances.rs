@@ -68,16 +68,12 @@ fn is_url_in(testnet: &Testnet, url: &str) -> bool {
 }
 
 fn explain_wrong_folder(failure: &mut Failure) {
-    let cause = format!("no testnet in {DEFAULT_DIR}");
-    let names_cause = failure.message.contains(&cause);
-    let has_that_cause = match &*failure.code {
-        "not_found" => true,
-        "io" => false,
-        _ => names_cause,
-    };
-    if has_that_cause && let Some(found) = nearby_testnet() {
+    let names_cause = failure.names_missing_testnet || failure.code == "no_testnet";
+    if (names_cause || failure.code == "not_found")
+        && let Some(found) = nearby_testnet()
+    {
         if !names_cause {
-            failure.message += &format!("; there is {cause}");
+            failure.message += &format!("; there is no testnet in {DEFAULT_DIR}");
         }
         failure.help = format!(
             "there is a testnet nearby: add `--dir {}`, or set TINTYPE_DIR",

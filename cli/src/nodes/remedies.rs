@@ -117,7 +117,7 @@ impl NodePlace {
         Advice {
             how: command
                 .as_ref()
-                .map(|line| how_to_run(remedy.kind, host, line)),
+                .map(|line| how_to_run(remedy.kind, host, line, self.needs_stop(remedy.kind))),
             command,
             remedy,
             node: node.to_owned(),
@@ -170,6 +170,18 @@ impl NodePlace {
         };
         let (name, home) = (quoted(dir.path().file_name()?.to_str()?), quoted_path(home));
         Some(format!("tintype testnet {verb} {name} --dir {home}"))
+    }
+
+    /// Whether the operator must stop the node before the command. A testnet does that itself.
+    fn needs_stop(&self, kind: Kind) -> bool {
+        match kind {
+            Kind::SwitchKey | Kind::Restart | Kind::Repair | Kind::Resync | Kind::VoteFrom => {
+                self.control("restart").is_none()
+            }
+            // The new node takes over the key.
+            Kind::JoinNewChain => !matches!(self, Self::Remote),
+            _ => false,
+        }
     }
 
     fn command(&self, remedy: &Remedy) -> Option<String> {
@@ -331,13 +343,10 @@ impl Advice {
     }
 }
 
-fn how_to_run(kind: Kind, host: &str, command: &str) -> String {
-    let restarts =
-        kind != Kind::Start && kind != Kind::FromBackup && command.contains("tintype node");
-    let takes_over_key = kind == Kind::JoinNewChain && command.contains("--key");
+fn how_to_run(kind: Kind, host: &str, command: &str, needs_stop: bool) -> String {
     let mut how = String::from(match host {
         _ if kind == Kind::Heal => "run",
-        _ if restarts || takes_over_key => "stop the node, and run on its host",
+        _ if needs_stop => "stop the node, and run on its host",
         "signer" if kind != Kind::StartSigner => "stop the signer, and run with its usual options",
         "signer" => "run on its signer's host, with the usual options",
         "validators" => "run on the validators' hosts",
@@ -445,6 +454,14 @@ mod tests {
                 "{text}"
             );
         }
+    }
+
+    #[test]
+    fn the_name_of_a_folder_does_not_change_how_to_run_a_command() {
+        let place = NodePlace::Folder(NodeDir::new(Path::new("my tintype node")));
+        let how = |kind: Kind| place.advice("rome", kind.into()).how.unwrap();
+        assert_eq!(how(Kind::Inspect), "run on its host");
+        assert_eq!(how(Kind::Restart), "stop the node, and run on its host");
     }
 
     #[test]

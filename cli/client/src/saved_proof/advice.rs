@@ -5,7 +5,9 @@ use crate::{Error, ErrorKind};
 use ledger::{block::Header, genesis::Genesis, hash::ChainId};
 use serde_json::{Value, json};
 
-pub const ROUNDED_HELP: &str = "tools such as jq and JavaScript change large numbers when they save \
+/// The code of a mismatch that a changed number explains, until [`with_advice`] words it.
+pub const ROUNDED: &str = "rounded";
+const ROUNDED_HELP: &str = "tools such as jq and JavaScript change large numbers when they save \
     JSON. Verify the file as tintype wrote it, or save the proof again without such a tool";
 
 fn unverified(why: &str) -> Error {
@@ -37,8 +39,9 @@ pub fn with_advice(
             return other_genesis(genesis, needed, header);
         }
     }
-    if error.help == ROUNDED_HELP {
-        return error;
+    if error.code == ROUNDED {
+        let message = format!("{error}: the number was rounded or rewritten");
+        return Error::new(error.kind, "verification_failed", message).help(ROUNDED_HELP);
     }
     if error.code != "unverified" {
         return error.help("do not rely on this file");

@@ -18,7 +18,7 @@ pub use parts::{AbsentEntry, SavedHeader, absence_error, header_in, remove_unpro
 pub use proven::{BlockContent, ProvenTransaction, merged, with_receipt_fields};
 
 use crate::{Error, ProofChecker, Result, TrustPath};
-use advice::{ROUNDED_HELP, incomplete, with_advice};
+use advice::{ROUNDED, incomplete, with_advice};
 use document::{Mismatch, mismatches, read, unreadable};
 use ledger::{
     block::Header,
@@ -243,8 +243,7 @@ impl SavedAnswer<'_> {
         };
         let mut error = self.differs(&path);
         if mismatch == Mismatch::Rounded {
-            error.message += ": the number was rounded or rewritten";
-            error = error.help(ROUNDED_HELP);
+            error.code = ROUNDED.into();
         }
         Err(error)
     }

@@ -32,8 +32,6 @@ use snapshot::store::Inspector;
 const CLOCK_MIN_S: u64 = 1_735_689_600;
 /// With more nodes, the table only counts the checks that pass.
 const DETAILED_NODES_MAX: usize = 12;
-/// The name of a check that only repeats a node's notice, which is no failure.
-const NOTICE: &str = "notice";
 
 #[derive(Clone, Debug, Serialize)]
 struct Check {
@@ -44,6 +42,9 @@ struct Check {
     /// Set for the check of a state root. A node that is stopped or has no state yet has none to check.
     #[serde(skip_serializing_if = "Option::is_none")]
     verdict: Option<NodeVerdict>,
+    /// Whether it only repeats a node's notice, which is no failure.
+    #[serde(skip)]
+    is_notice: bool,
 }
 
 /// What a check has found. If it failed, also what to do.
@@ -59,6 +60,7 @@ impl Check {
             found,
             help,
             verdict: None,
+            is_notice: false,
         }
     }
 
@@ -112,7 +114,7 @@ pub fn run(context: &Context, strict: StrictArgs) -> Result {
             let mark = match (c.ok, &c.verdict) {
                 (false, _) => "FAILED",
                 (true, Some(verdict)) if !verdict.agrees() => "unknown",
-                (true, _) if c.what.ends_with(NOTICE) => NOTICE,
+                (true, _) if c.is_notice => "notice",
                 (true, _) => "ok",
             };
             let colon = if c.help.is_empty() { "" } else { ": " };
@@ -270,15 +272,11 @@ fn upgrade_advice(nodes: &[LocalNode]) -> Option<Check> {
         .filter_map(stored)
         .max_by_key(|(header, _)| header.height)?;
     let is_limited = Rules::of(header.protocol_version).ok()?.limits_pieces && is_large(state);
+    let found = "on a state of this size, protocol 10 ends a block after some hundred scattered \
+                 writes or transfers, and later protocols take thousands";
     is_limited.then(|| Check {
-        what: "protocol".into(),
-        ok: true,
-        verdict: None,
-
-        found: "on a state of this size, protocol 10 ends a block after some hundred scattered \
-                writes or transfers, and later protocols take thousands"
-            .into(),
         help: "update all nodes and clients, then run `tintype tx upgrade`".into(),
+        ..Check::new("protocol", Ok(found.into()))
     })
 }
 
@@ -360,7 +358,10 @@ fn answer_checks(member: &LocalNode, node: &NodeStatus, causes: &Causes) -> Vec<
         checks.push(Check::of(member, "fault tolerance", Ok(verdict)));
     }
     let notices = node.notices.iter().cloned();
-    checks.extend(notices.map(|notice| Check::of(member, NOTICE, Ok(notice))));
+    checks.extend(notices.map(|notice| Check {
+        is_notice: true,
+        ..Check::of(member, "notice", Ok(notice))
+    }));
     checks
 }
 

@@ -207,11 +207,11 @@ fn troubles(
         .nodes
         .iter()
         .filter_map(|node| Some((&*node.name, trouble(node)?)));
-    let sentence = |(names, trouble): (String, String)| match names.contains(", ") {
-        true => format!("each of {names} {trouble}"),
-        false => format!("{names} {trouble}"),
+    let sentence = |(nodes, trouble): (Vec<&str>, String)| match nodes[..] {
+        [name] => format!("{name} {trouble}"),
+        _ => format!("each of {} {trouble}", text::names(&nodes)),
     };
-    let troubles = Vec::from_iter(text::by_text(found).into_iter().map(sentence));
+    let troubles = Vec::from_iter(text::nodes_by_text(found).into_iter().map(sentence));
     (!troubles.is_empty()).then(|| troubles.join("; "))
 }
 

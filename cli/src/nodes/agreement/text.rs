@@ -22,10 +22,10 @@ pub fn names(all: &[&str]) -> String {
     format!("{} and {} more", shown.join(", "), rest.len())
 }
 
-/// Each text once, after the names of the nodes that have it.
-pub fn by_text<'a, T: AsRef<str>>(
+/// Each text once, after the nodes that have it.
+pub fn nodes_by_text<'a, T: AsRef<str>>(
     texts: impl IntoIterator<Item = (&'a str, T)>,
-) -> Vec<(String, T)> {
+) -> Vec<(Vec<&'a str>, T)> {
     let mut groups: Vec<(Vec<&str>, T)> = Vec::new();
     for (name, text) in texts {
         match groups
@@ -37,9 +37,14 @@ pub fn by_text<'a, T: AsRef<str>>(
         }
     }
     groups
-        .into_iter()
-        .map(|(group, text)| (names(&group), text))
-        .collect()
+}
+
+/// Like [`nodes_by_text`], with the nodes as [`names`].
+pub fn by_text<'a, T: AsRef<str>>(
+    texts: impl IntoIterator<Item = (&'a str, T)>,
+) -> Vec<(String, T)> {
+    let groups = nodes_by_text(texts).into_iter();
+    groups.map(|(group, text)| (names(&group), text)).collect()
 }
 
 /// For an error message: the first few texts, each after the names of its nodes.
