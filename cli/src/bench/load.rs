@@ -45,7 +45,7 @@ pub type SignedLane = Vec<(TxId, Vec<u8>)>;
 pub struct Tracker {
     start: Instant,
     index: HashMap<TxId, (u32, u32)>,
-    lanes: Vec<Progress>,
+    lanes: Vec<LaneProgress>,
     /// One for each node. Lane `i` is sent through node `i % nodes`.
     windows: Mutex<Vec<SendWindow>>,
     accepted: AtomicU64,
@@ -58,7 +58,7 @@ pub struct Tracker {
 }
 
 #[derive(Debug)]
-struct Progress {
+struct LaneProgress {
     /// A node may refuse one sender of a lane and accept the next, so a count would not do.
     is_accepted: Vec<AtomicBool>,
     is_committed: Vec<AtomicBool>,
@@ -79,7 +79,7 @@ impl Tracker {
             for (position, (id, _)) in (0u32..).zip(lane) {
                 index.insert(*id, (number, position));
             }
-            progress.push(Progress {
+            progress.push(LaneProgress {
                 is_accepted: lane.iter().map(|_| AtomicBool::new(false)).collect(),
                 is_committed: lane.iter().map(|_| AtomicBool::new(false)).collect(),
                 committed: AtomicU64::new(0),
@@ -133,7 +133,7 @@ impl Tracker {
         self.new_block.notify_all();
     }
 
-    fn record_accepted(&self, progress: &Progress, index: usize) {
+    fn record_accepted(&self, progress: &LaneProgress, index: usize) {
         if !progress.is_accepted[index].swap(true, Ordering::Relaxed) {
             self.accepted.fetch_add(1, Ordering::Relaxed);
         }
@@ -208,7 +208,7 @@ impl Tracker {
 /// One lane in the thread that sends it.
 struct LaneQueue<'a> {
     lane: &'a SignedLane,
-    progress: &'a Progress,
+    progress: &'a LaneProgress,
     /// Index of the next transaction to send.
     next: usize,
     /// A transaction was refused for good. Later ones depend on its nonce, so the lane stops.

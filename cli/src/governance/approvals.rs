@@ -6,7 +6,7 @@
 //! If a validator that leaves is also a member, the same transaction approves its removal from the
 //! members. Both changes then get their quorum in one block.
 
-use super::changes::{Change, ChangeState, Progress};
+use super::changes::{ApprovalProgress, Change, ChangeState};
 use crate::{
     failure::{Exit, Failure, Result},
     nodes::{
@@ -37,10 +37,10 @@ pub struct WithApproval<T> {
     #[serde(flatten)]
     pub answer: T,
     /// `None` if the node has not shown the state after the block.
-    pub approval: Option<Progress>,
+    pub approval: Option<ApprovalProgress>,
     /// The removal of the leaving validator's key from the members.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub member_removal: Option<Progress>,
+    pub member_removal: Option<ApprovalProgress>,
 }
 
 /// A change, and the state against which it was checked.
@@ -58,7 +58,7 @@ impl Approving<'_> {
     pub fn operations(&self, signer: Address, earlier: &[Address]) -> Vec<Operation> {
         let is_needed = |removal: &Change| {
             !self.state.approvers(removal).contains(&signer)
-                && !Progress::of(self.state, removal, earlier).quorum
+                && !ApprovalProgress::of(self.state, removal, earlier).quorum
         };
         let removal = self.state.member_removal(self.change).filter(is_needed);
         let changes = std::iter::once(self.change).chain(&removal);
@@ -66,9 +66,9 @@ impl Approving<'_> {
     }
 
     /// How far the removal from the members is after the approvals of `signers`.
-    pub fn removal_progress(&self, signers: &[Address]) -> Option<Progress> {
+    pub fn removal_progress(&self, signers: &[Address]) -> Option<ApprovalProgress> {
         let removal = self.state.member_removal(self.change)?;
-        Some(Progress::of(self.state, &removal, signers))
+        Some(ApprovalProgress::of(self.state, &removal, signers))
     }
 
     fn read_again(&self, client: &Client, height: Option<Height>) -> Result<ChangeState> {
@@ -91,7 +91,7 @@ impl Approving<'_> {
             let key = node.dir.key()?;
             let is_validator = state.voters().get(&key.address()).is_some();
             has_validator |= is_validator;
-            let is_needed = !Progress::of(state, change, &addresses).quorum;
+            let is_needed = !ApprovalProgress::of(state, change, &addresses).quorum;
             if is_validator && is_needed && !state.approvers(change).contains(&key.address()) {
                 addresses.push(key.address());
                 keys.push(key);
@@ -105,7 +105,7 @@ impl Approving<'_> {
     }
 
     fn already_approved(&self) -> Failure {
-        let progress = Progress::of(self.state, self.change, &[]);
+        let progress = ApprovalProgress::of(self.state, self.change, &[]);
         let message = format!("this change is approved already by {}", progress.tally);
         let command = self.state.command(self.change);
         Failure::new(Exit::Refused, "already_approved", message)
@@ -155,7 +155,7 @@ impl Approving<'_> {
                 Err(error) => return Err(self.explain(error.into())),
             }
         }
-        let expected = Progress::of(self.state, self.change, &addresses);
+        let expected = ApprovalProgress::of(self.state, self.change, &addresses);
         if let Some(command) = expected.command {
             let tally = expected.tally;
             let message = format!("the keys in this testnet are no quorum: approved by {tally}");
@@ -186,7 +186,7 @@ impl Approving<'_> {
         mut answer: TransactionAnswer,
         signers: &[Address],
     ) -> Result<WithApproval<TransactionAnswer>> {
-        let expected = Progress::of(self.state, self.change, signers);
+        let expected = ApprovalProgress::of(self.state, self.change, signers);
         let mut member_removal = self.removal_progress(signers);
         let mut is_cut_off = false;
         let approval = match answer.height {

@@ -18,7 +18,7 @@ pub fn progress_bar(out: Output) -> ProgressBar {
 }
 
 pub fn update_bar(bar: &ProgressBar, status: &api::Status, highest: Option<Height>) {
-    let Progress { text, done, total } = Progress::of(status, highest);
+    let BarState { text, done, total } = BarState::of(status, highest);
     bar.set_length(total.max(1));
     bar.set_position(done.min(total));
     bar.set_message(visible(&text).into_owned());
@@ -27,13 +27,13 @@ pub fn update_bar(bar: &ProgressBar, status: &api::Status, highest: Option<Heigh
 
 /// The sync progress: in bytes of a snapshot, or else in blocks.
 #[derive(Debug, PartialEq, Eq)]
-struct Progress {
+struct BarState {
     text: String,
     done: u64,
     total: u64,
 }
 
-impl Progress {
+impl BarState {
     fn of(status: &api::Status, highest: Option<Height>) -> Self {
         let name = &status.name;
         let height = status.height;
@@ -77,7 +77,7 @@ mod tests {
 
     #[test]
     fn progress_starts_at_zero_and_counts_downloaded_bytes() {
-        let initial = Progress::of(&status(&json!(null)), Some(Height(230)));
+        let initial = BarState::of(&status(&json!(null)), Some(Height(230)));
         assert_eq!((initial.done, initial.total), (0, 230));
         assert_eq!(initial.text, "node4: height 0 of 230");
         let sync = |mode: &str, bytes_total: u64| {
@@ -85,7 +85,7 @@ mod tests {
                 "mode": mode, "height": 240, "chunks_done": 1, "chunks_total": 4,
                 "bytes_done": bytes_total / 4, "bytes_total": bytes_total, "peers": 3,
             });
-            Progress::of(&status(&sync), Some(Height(230)))
+            BarState::of(&status(&sync), Some(Height(230)))
         };
         let blocks = sync("blocks", 0);
         assert_eq!((blocks.done, blocks.total), (0, 240));

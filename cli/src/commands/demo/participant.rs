@@ -22,7 +22,7 @@ pub struct Participant {
 
 /// A record as a node shows it. If there is none, the text is empty and the version 0.
 #[derive(Clone, Debug, Default)]
-pub struct Record {
+pub struct ShownRecord {
     pub text: String,
     pub version: Version,
 }
@@ -43,14 +43,14 @@ impl Participant {
 
 /// # Errors
 /// If the node does not answer.
-pub fn read(node: &Client, key: &str) -> Result<Record> {
+pub fn read(node: &Client, key: &str) -> Result<ShownRecord> {
     let answer = node.lookup::<api::Record>(&paths::record(SPACE, key))?;
     Ok(match answer {
-        Lookup::Found(api::Record { record, .. }) => Record {
+        Lookup::Found(api::Record { record, .. }) => ShownRecord {
             text: record.value.unwrap_or_default(),
             version: record.version,
         },
-        Lookup::NotFound(..) => Record::default(),
+        Lookup::NotFound(..) => ShownRecord::default(),
     })
 }
 

@@ -3,7 +3,7 @@
 use super::Query;
 use crate::{
     failure::Result,
-    governance::changes::{Change, ChangeState, OpenChange, Progress, differences},
+    governance::changes::{ApprovalProgress, Change, ChangeState, OpenChange, differences},
     output::table::{fields, grouped},
 };
 use ledger::{fees::Fees, keys::PublicKey, units::Height, validators::ValidatorSet};
@@ -15,7 +15,7 @@ struct ListedChange {
     #[serde(flatten)]
     change: ProposedChange,
     #[serde(flatten)]
-    progress: Progress,
+    progress: ApprovalProgress,
     /// The last height at which all of the approvals count.
     last_valid: Height,
 }
@@ -81,7 +81,7 @@ fn listed(open: &OpenChange, state: &ChangeState) -> ListedChange {
     let last_valid = open.approvals.iter().map(|a| a.last_valid).min();
     ListedChange {
         change,
-        progress: Progress::of(state, &open.change, &[]),
+        progress: ApprovalProgress::of(state, &open.change, &[]),
         last_valid: last_valid.unwrap_or_default(),
     }
 }

@@ -13,7 +13,7 @@ use crate::{
         approvals::{
             Approving, WithApproval, check_not_made, deadline_of, no_validator_key, not_a_validator,
         },
-        changes::{Change, ChangeState, Progress},
+        changes::{ApprovalProgress, Change, ChangeState},
     },
     names::{Names, typed::TypedIdentities},
     nodes::{
@@ -240,7 +240,7 @@ fn dry_run(approving: &Approving<'_>, keys: &[SecretKey]) -> Result {
     let is_refused = answer.code.is_some();
     let signers = keys.iter().filter(|_| !is_refused).map(SecretKey::address);
     let signers = Vec::from_iter(signers);
-    let progress = Progress::of(approving.state, change, &signers);
+    let progress = ApprovalProgress::of(approving.state, change, &signers);
     let member_removal = approving.removal_progress(&signers);
     let mut lines = vec![("status", dry_run_status(&answer, &Names::of_chain(context)))];
     lines.extend(progress.pairs("then approved by"));
@@ -283,7 +283,7 @@ fn sign(approving: &Approving<'_>, keys: &[SecretKey]) -> Result {
     };
     let operations = approving.operations(key.address(), &[]);
     let signed = sender(approving.client, context)?.sign(key, &operations, options)?;
-    let progress = Progress::of(approving.state, change, &[key.address()]);
+    let progress = ApprovalProgress::of(approving.state, change, &[key.address()]);
     let mut lines = progress.pairs("then approved by");
     if let Some(removal) = approving.removal_progress(&[key.address()]) {
         lines.extend(removal.second_pairs(!progress.quorum));

@@ -4,7 +4,7 @@
 mod progress;
 mod state;
 
-pub use progress::{Progress, quorum_text};
+pub use progress::{ApprovalProgress, quorum_text};
 pub use state::{ChangeState, OpenChange, validator_names, validator_sets};
 
 use crate::{

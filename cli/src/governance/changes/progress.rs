@@ -10,7 +10,7 @@ use ledger::{
 use serde::Serialize;
 
 #[derive(Clone, Debug, Serialize)]
-pub struct Progress {
+pub struct ApprovalProgress {
     /// The validators whose approvals count, by name, or else by address.
     pub approved_by: Vec<String>,
     pub power: Power,
@@ -31,7 +31,7 @@ pub struct Progress {
     delay: &'static str,
 }
 
-impl Progress {
+impl ApprovalProgress {
     /// The approvals in `state`, and those of `more`.
     pub fn of(state: &ChangeState, change: &Change, more: &[Address]) -> Self {
         let voters = state.voters();

@@ -36,7 +36,7 @@ const SEGMENT_BYTES_MAX: u64 = 8 << 20;
 const RUNS_MAX: usize = 64;
 
 /// The first height of the record's run, and its movements if they are known.
-type Record = (Height, Option<BlockMovements>);
+type MovementRecord = (Height, Option<BlockMovements>);
 
 /// Clones share the log.
 #[derive(Clone)]
@@ -147,7 +147,7 @@ impl Writer {
             // The records belong to none of the node's blocks.
             self.begin_at(height)?;
         } else if next < height {
-            let unknown = codec::encode::<Record>(&(next, None));
+            let unknown = codec::encode::<MovementRecord>(&(next, None));
             for missed in next.0..height.0 {
                 self.log
                     .append(Height(missed), &Hash::default(), &unknown)?;
@@ -171,7 +171,7 @@ impl Writer {
     }
 }
 
-fn decode(record: &BlockRecord) -> Option<Record> {
+fn decode(record: &BlockRecord) -> Option<MovementRecord> {
     codec::decode_unchecked(&record.payload, record.payload.len()).ok()
 }
 
