@@ -4,12 +4,7 @@ import json
 import os
 
 from bookkeeping import Books
-from harness.program import text_of
-
-# A module with a memory and the empty method `run`.
-PROGRAM = bytes.fromhex(
-    "0061736d01000000 010401600000 03020100 0503010001 071002066d656d6f727902000372756e0000 0a040102000b"
-)
+from harness.program import EMPTY_PROGRAM, text_of
 
 
 class Slips(Books):
@@ -142,7 +137,7 @@ class Slips(Books):
 
     def test_a_program_is_an_account(self):
         program = self.program
-        (program.folder / "empty.wasm").write_bytes(PROGRAM)
+        (program.folder / "empty.wasm").write_bytes(EMPTY_PROGRAM)
         for name in ("shop", "bob", "Carol"):
             program(f"program deploy {name} empty.wasm")
         program("tx transfer alice program:shop 5 --raw")

@@ -1,5 +1,6 @@
 """`node`, `status` and `doctor` say the same about a node, and their advice works as printed."""
 
+import json
 import os
 import shutil
 import subprocess
@@ -7,8 +8,9 @@ import time
 from dataclasses import replace
 
 from harness.fixtures import set_clock
-from harness.program import eventually
-from harness.scene import PAYEE, addresses
+from harness.program import eventually, fetch
+from harness.proxy import proxy
+from harness.scene import PAYEE, Scene, addresses
 from test_remedies import Remedies
 
 
@@ -209,3 +211,34 @@ class Networks(Remedies):
         self.shell(f"LINE={line}; {answer['remedies'][0]['command']} >reader.out 2>&1")
         net.start("reader-restored")
         self.assertEqual(self.paid("reader-restored"), 1)
+
+
+class CatchingUp(Scene):
+    def test_doctor_fails_while_the_chain_misses_a_validator_that_has_no_fault(self):
+        """A real validator catches up too soon. This one never votes, and a proxy says that it is starting."""
+        program, folder = self.program, self.program.folder / "testnet/node3"
+        program.start_testnet()
+        program("testnet stop node3")
+        for name in ("ledger", "snapshots", "wal"):
+            shutil.rmtree(folder / name, ignore_errors=True)
+        (folder / "start-once").write_text("--vote-from 1000000")
+        program("testnet start node3")
+        run = program.read("testnet/node3/run.json")
+
+        def not_ready(path, _):
+            if path != "/v1/status":
+                return None
+            status = fetch(run["http"] + path, token=program.token("testnet/node3"))
+            status |= {"ready": False, "problems": [], "problem_details": [], "remedies": []}
+            return 200, json.dumps(status).encode()
+
+        def is_missed():
+            return "validator_absent" in str(program.status("testnet/node0")["problem_details"])
+
+        eventually("node0 misses its votes", is_missed)
+        with proxy(run["http"], not_ready) as url:
+            program.write("testnet/node3/run.json", run | {"http": url})
+            doctor = program("doctor", 1)
+        [failed] = [check for check in doctor["checks"] if not check["ok"]]
+        self.assertEqual((failed["what"], kinds(doctor)), ("votes", ["wait"]))
+        self.assertIn("node3", failed["found"])

@@ -3,7 +3,8 @@
 import json
 import signal
 
-from harness.program import eventually, request, suspend
+from harness.program import EMPTY_PROGRAM, eventually, request, suspend
+from harness.proxy import proxy
 from harness.scene import PAY, Backup, Network, Scene
 
 from tintype import Approve, ChangeValidator
@@ -98,6 +99,28 @@ class Pruned(Scene):
         # The snapshot can be deleted during its export.
         eventually("an export is complete", lambda: self.program("snapshot export latest one --force --dir a"))
         self.assertTrue(self.program(f"snapshot verify one --genesis {self.net.genesis}")["verified"])
+
+
+class PrunedReceipt(Scene):
+    def test_a_remote_that_is_down_does_not_fail_the_repeat_of_a_call(self):
+        program, net = self.program, Network(self.program, {"a": 1}, snapshot_interval=10)
+        prune(program, "a")
+        net.start("a")
+        (program.folder / "empty.wasm").write_bytes(EMPTY_PROGRAM)
+        program("program deploy empty empty.wasm --from a --dir a")
+        call = "program call empty run --reference once --from a --dir a"
+        first = program(call)
+        eventually("its block is pruned", lambda: net.get("a", "status")["earliest_block"] > first["height"])
+
+        def hang_up(*_):
+            raise ConnectionResetError
+
+        with proxy(program.url("a"), hang_up) as url:
+            program.write("a/remotes.json", {"remotes": [{"name": "down", "url": url}]})
+            repeat = program.execute(f"{call} --json")
+        self.assertEqual(repeat.returncode, 0, repeat)
+        self.assert_has(json.loads(repeat.stdout), id=first["id"], height=first["height"], repeated=True)
+        self.assertIn(b"the program's result is not known", repeat.stderr)
 
 
 class AfterAChangeOfValidators(Scene):
