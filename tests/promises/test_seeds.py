@@ -6,6 +6,7 @@ import unittest
 from typing import Any
 
 from harness.program import Program, binary, sandbox
+
 from tintype import SecretKey
 
 SEEDED = "--validators 1 --seed shop --accounts acme,bolt"
@@ -108,7 +109,8 @@ class Seeds(unittest.TestCase):
         shutil.copy(program.folder / "acme.key", program.folder / "paris/key")
         program.configure("paris", "0.0.0.0", "127.0.0.1")
         self.refuses("node --dir paris")
-        self.refuses(f"signer --dir paris --listen 127.0.0.1:0 --allow {program.status('real/node0')['public_key']}", exit_code=2)
+        node = program.status("real/node0")["public_key"]
+        self.refuses(f"signer --dir paris --listen 127.0.0.1:0 --allow {node}", exit_code=2)
 
         # Another local testnet may have the key.
         program("keys import acme acme.key --dir real")
@@ -124,6 +126,8 @@ class Seeds(unittest.TestCase):
         self.refuses(f"join {line} --dir lima --listen {ELSEWHERE}:{port} --http 127.0.0.1:{port + 1}")
         program(f"join {line} --dir lima {local}")
         program("testnet down")
+        key = program("keys show --dir lima")["public_key_text"]
+        self.refuses(f"restore testnet/node0 --dir new --label first --key lima/key --validator lima={key}")
         # The keys stay, so the new chain is as public as the old one.
         program.start_testnet("--fresh --validators 1 --accounts acme")
         program("testnet down")

@@ -1,4 +1,4 @@
-"""`testnet run` gives a command a testnet and leaves nothing behind, and no background process holds anything of its caller."""
+"""`testnet run` gives a command a testnet and leaves nothing behind. Background processes inherit nothing."""
 
 import fcntl
 import os
@@ -24,19 +24,22 @@ class Case(unittest.TestCase):
         self.program: Program = self.enterContext(sandbox(binary()))
         self.temporary = self.program.folder / "tmp"
         self.temporary.mkdir()
+        self.log = self.program.folder / "command.log"
         (self.program.folder / "tintype").symlink_to(self.program.binary)
         self.program.env |= {"TMPDIR": str(self.temporary), "PATH": f"{self.program.folder}:{os.environ['PATH']}"}
 
     def start(self, *words: str, **options: Any) -> subprocess.Popen[str]:
         options = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "start_new_session": True} | options
-        process = subprocess.Popen(words, cwd=self.program.folder, env=self.program.env, text=True, **options)
+        with self.log.open("a") as log:
+            folder, env = self.program.folder, self.program.env
+            process = subprocess.Popen(words, cwd=folder, env=env, stderr=log, text=True, **options)
         self.program.cleanup.callback(stop, process)
         return process
 
     def shell(self, script: str) -> str:
         process = self.start("bash", "-ec", script)
         output, _ = process.communicate(timeout=TIMEOUT_SECONDS)
-        self.assertEqual(process.returncode, 0, output)
+        self.assertEqual(process.returncode, 0, self.log.read_text())
         return output
 
     def processes(self) -> list[str]:
@@ -52,6 +55,7 @@ class Servant:
     """A run whose command does what the test says."""
 
     def __init__(self, case: Case, options: str = ONE, wait: bool = True) -> None:
+        self.log = case.log
         self.runner = case.start("tintype", "testnet", "run", *options.split(), "--", "sh", "-c", SERVANT)
         if wait:
             self.wait_until_started()
@@ -65,7 +69,7 @@ class Servant:
         assert self.runner.stdin and self.runner.stdout
         for line in lines:
             print(line, file=self.runner.stdin, flush=True)
-            assert self.runner.stdout.readline() == "0\n", f"`{line}` has failed"
+            assert self.runner.stdout.readline() == "0\n", f"`{line}` has failed: {self.log.read_text()}"
 
     def finish(self) -> int:
         self.runner.communicate(timeout=TIMEOUT_SECONDS)
@@ -126,6 +130,7 @@ class Running(Case):
                 self.assertEqual(after["faults"], [])
                 self.assertEqual([node["http"] for node in after["nodes"] if node["ready"]], run.urls)
                 self.assertEqual(self.program(f"query account bob --dir {run.folder}")["balance"], 1_000_000)
+            self.assertNotIn("outside the testnet", self.log.read_text())
             self.assertEqual("EUR" in text_of(self.program, f"query account bob --dir {run.folder}"), "EUR" in options)
             self.assertEqual((run.finish(), self.left()), (0, []))
 

@@ -11,7 +11,7 @@
 //! chains, and a transaction of one is invalid on the other.
 //!
 //! An address shows no mark. Nothing here stops a payment to one that was pasted, a library that
-//! signs with such a key, a proxy in front of a node, or a restore of the chain's state.
+//! signs with such a key, a proxy in front of a node, or a restore from an archive.
 
 use super::{LocalNode, Testnet};
 use crate::failure::{Failure, Result};
@@ -112,6 +112,24 @@ pub fn check_listening(dir: &NodeDir, config: &Config) -> Result {
     );
     Err(Failure::failed("seeded_key", message).help(
         "listen on 127.0.0.1 for peers and for HTTP, or create a testnet without --seed in a new folder",
+    ))
+}
+
+/// # Errors
+/// `seeded_key` if a source of a restore for separate hosts is the folder of a seeded chain.
+pub fn check_source(folder: &Path) -> Result {
+    if !Testnet::at(folder)
+        .genesis()
+        .is_ok_and(|genesis| is_marked(&genesis))
+    {
+        return Ok(());
+    }
+    let message = format!(
+        "the chain in {} has keys from `testnet --seed`, which are public",
+        folder.display()
+    );
+    Err(Failure::failed("seeded_key", message).help(
+        "restore it as a testnet, without --label, or start a new chain with `tintype genesis`",
     ))
 }
 

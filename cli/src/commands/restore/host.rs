@@ -96,6 +96,9 @@ fn refuse_other_forms(validators: &[GenesisValidator], state: &State) -> Result 
 
 pub fn run(context: &Context, args: &RestoreArgs, label: &str) -> Result {
     let (host, dir) = (&args.host, NodeDir::new(&context.dir));
+    for source in &args.from {
+        seeded::check_source(Path::new(source))?;
+    }
     let load = |workspace: Option<&mut Workspace>| -> Result<_> {
         let mut recovery = args.recover(context, workspace)?;
         let validators = Vec::from_iter(host.validators().cloned());

@@ -13,14 +13,13 @@ use crate::{
         LocalNode, Testnet,
         create::now,
         launch,
-        layout::Layout,
         process::{check_ended, signal, stop_all, wait_for_killed},
         readiness::{is_ready, wait_until_ready},
         saved::{self, Participants, SavedTestnet},
     },
 };
 use clap::Args;
-use client::{Client, paths};
+use client::{Client, api, paths};
 use ledger::{keys::PublicKey, units::Height, validators::ValidatorSet};
 use rustix::process::Signal;
 use serde_json::{Value, json};
@@ -205,19 +204,15 @@ fn ensure_running(context: &Context, testnet: &Testnet) -> Result<bool> {
     Ok(was_running)
 }
 
-/// Whether a node has more peers than the running nodes of the testnet that it is linked with.
+/// Whether a running node has a peer that is no node of the testnet.
 fn has_outside_peers(testnet: &Testnet) -> Result<bool> {
-    let (layout, mut running) = (Layout::of(testnet)?, testnet.nodes()?);
-    running.retain(|node| node.dir.process().is_some());
-    let has_more = |client: &Client| {
-        let own = running
-            .iter()
-            .filter(|m| layout.are_linked(client.name(), &m.name));
-        let status = client.status(STATUS_TIMEOUT);
-        status.is_ok_and(|status| status.peers > own.count() as u64)
+    let keys = testnet.nodes()?.into_iter().flat_map(|node| node.dir.key());
+    let own = Vec::from_iter(keys.map(|key| key.public_key()));
+    let has_other = |client: &Client| {
+        let answer = client.get_within::<api::Peers>(api::paths::PEERS, STATUS_TIMEOUT);
+        answer.is_ok_and(|all| all.peers.iter().any(|peer| !own.contains(&peer.public_key)))
     };
-    let clients = Vec::from_iter(running.iter().filter_map(running_client));
-    Ok(ask_all(&clients, has_more).contains(&true))
+    Ok(ask_all(&running_clients(testnet), has_other).contains(&true))
 }
 
 pub(super) fn list(context: &Context) -> Result {

@@ -45,7 +45,9 @@ pub struct Keeper {
 
 impl Keeper {
     pub fn start() -> Result<Self> {
-        let (program, parent) = (own_binary()?, std::env::temp_dir());
+        let program = own_binary()?;
+        let parent = Some(std::env::temp_dir()).filter(|dir| !dir.as_os_str().is_empty());
+        let parent = parent.unwrap_or_else(|| "/tmp".into());
         let unwritable = |why: &dyn std::fmt::Display| {
             let message = format!("cannot create a folder in {}: {why}", parent.display());
             Failure::failed("not_writable", message)

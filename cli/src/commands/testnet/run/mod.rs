@@ -95,9 +95,11 @@ fn start(
 ) -> Result<Vec<String>> {
     let start = || -> Result<_> {
         let launched = up::start(context, options, Lifetime::Temporary, is_interrupted)?;
-        let (testnet, limit) = (&launched.testnet, launched.first_block_limit());
+        let (testnet, limit) = (context.dir.files(), launched.first_block_limit());
         let mut poller = Poller::new(testnet)?;
         launched.set_up(context, &mut poller, is_interrupted)?;
+        // Nodes that start while this process holds the launcher's lock would stop with its release.
+        drop(launched);
         first_block(&mut poller, testnet, limit, is_interrupted)?;
         wait_for_agreement(testnet, limit, is_interrupted)?;
         if saved::list(testnet)?.is_empty() {

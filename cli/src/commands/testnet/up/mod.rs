@@ -56,7 +56,7 @@ pub(super) enum Lifetime {
 
 /// A testnet whose nodes have bound their ports. It stays locked until this is dropped.
 pub(super) struct Launched {
-    pub testnet: Testnet,
+    testnet: Testnet,
     nodes: Vec<LocalNode>,
     children: launch::Children,
     is_new: bool,
