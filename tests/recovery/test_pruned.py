@@ -115,12 +115,17 @@ class PrunedReceipt(Scene):
         def hang_up(*_):
             raise ConnectionResetError
 
-        with proxy(program.url("a"), hang_up) as url:
-            program.write("a/remotes.json", {"remotes": [{"name": "down", "url": url}]})
-            repeat = program.execute(f"{call} --json")
-        self.assertEqual(repeat.returncode, 0, repeat)
-        self.assert_has(json.loads(repeat.stdout), id=first["id"], height=first["height"], repeated=True)
-        self.assertIn(b"the program's result is not known", repeat.stderr)
+        def just_pruned(path, _):
+            """A node says `pruned` in place of `not_found` if the block goes during the request."""
+            error = {"code": "pruned", "message": "the block is pruned", "help": ""}
+            return (410, json.dumps({"error": error}).encode()) if path.startswith("/v1/transactions/") else None
+
+        with proxy(program.url("a"), hang_up) as down, proxy(program.url("a"), just_pruned) as pruning:
+            for node in (program.url("a"), pruning):
+                repeat = program.execute(f"{call} --json --node {node},{down}")
+                self.assertEqual(repeat.returncode, 0, repeat)
+                self.assert_has(json.loads(repeat.stdout), id=first["id"], height=first["height"], repeated=True)
+                self.assertIn(b"the program's result is not known", repeat.stderr)
 
 
 class AfterAChangeOfValidators(Scene):
