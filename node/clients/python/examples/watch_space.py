@@ -12,6 +12,7 @@ TESTNET = ("http://127.0.0.1:26001", "http://127.0.0.1:26003")
 
 
 def main(space: str, *nodes: str) -> None:
+    # Give the client `trust` to verify the events.
     for event in Client(*(nodes or TESTNET)).events(space=space):
         for change in event.details:
             if change.outcome != "applied":

@@ -1,12 +1,14 @@
 """What a follower and a client do with nodes that have other blocks than the last one seen."""
 
 import json
+import math
 import unittest
 from dataclasses import replace
 from unittest import mock
 
 from tests.test_events import block_event
 from tintype import Client, Error, RefusedError, events, floor, marks
+from tintype.event_proofs import EventReader
 from tintype.marks import BlockMark
 from tintype.node import Node
 
@@ -38,7 +40,8 @@ class ScriptedNode(Node):
 @mock.patch.multiple(events, RECONNECT_PAUSE_SECONDS=0)
 class FollowersTest(unittest.TestCase):
     def next_after_10(self, *nodes):
-        return next(events.follow_blocks(nodes, 11, {}, head(10)))
+        reader = EventReader(Client("http://unused"))
+        return next(events.Follower(nodes, events.Start(11, head(10)), reader, lambda event: [event]).blocks())[0]
 
     def test_each_proof_that_the_chain_went_back(self):
         for heads in (
@@ -69,13 +72,28 @@ class FollowersTest(unittest.TestCase):
         with mock.patch.object(events, "RECONNECT_SECONDS", -1):
             self.assertRaisesRegex(Error, r"\(behind\)", self.next_after_10, ScriptedNode(head(5)))
 
-    def test_blocks_that_a_filter_skipped_count_as_seen(self):
-        node = ScriptedNode(*[head(100)] * 3, head(50, block_time=2), event=lambda _: "id: 100")
-        with self.assertRaisesRegex(Error, "was at height 100.*chain_went_back"):
-            next(events.follow_blocks([node], 11, {"space": "silent"}, head(10)))
+    def test_a_block_that_a_filter_skipped_counts_as_seen(self):
+        quiet = f"data: {json.dumps(block_event(100) | {'transaction_ids': [], 'details': []})}"
+        client = Client("http://unused")
+        client.nodes = [ScriptedNode(*[head(100)] * 2, head(50, block_time=2), event=lambda _: quiet)]
+        stream = client.events(start=11, space="silent")
+        self.assertEqual(next(stream).position, f"100:{100:064x}:1")
+        self.assertRaisesRegex(Error, "was at height 100.*chain_went_back", next, stream)
+
+    def test_a_stream_with_only_a_height_stops_at_a_restore(self):
+        alarm = {"event": "alarm", "alarm": "blocks_undone", "subject": "8", "message": "blocks were replaced"}
+        client = Client("http://unused")
+        client.nodes = [ScriptedNode(head(20), event=lambda _: f"data: {json.dumps(alarm)}")]
+        self.assertRaisesRegex(Error, r"replaced \(chain_went_back\).*`start=8`", next, client.events(start=11))
+
+    def test_a_stream_does_not_begin_now_at_an_old_block(self):
+        client = Client("http://unused")
+        client.nodes = [ScriptedNode(head(20))]
+        with mock.patch.object(floor, "CATCH_UP_SECONDS", 0):
+            self.assertRaisesRegex(Error, r"\(behind\)", client.events)
 
     def test_a_client_forgets_the_height_of_another_chain(self):
-        client = Client("http://unused")
+        client = Client("http://unused", max_age=math.inf)
         client.nodes = [ScriptedNode(head(3, chain_id=OTHER))]
         client._floor.rise(10, head(10))
         with mock.patch.object(floor, "CATCH_UP_SECONDS", 0):

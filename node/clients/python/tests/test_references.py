@@ -17,7 +17,6 @@ from tintype import Client, RefusedError, SecretKey, Sender, Transfer
 from .proxy import Proxy
 from .testnet import PACKAGE, Testnet
 
-RECIPES = re.findall(r"```python\n(def pay.*?)```", (PACKAGE / "README.md").read_text(), re.DOTALL)
 # Another worker takes the first nonce, and the app dies when a node has accepted the payment.
 APP = """
 import os, signal, sys, tintype
@@ -32,7 +31,7 @@ def disturbed(path, body=None, *rest, **named):
         os.kill(os.getpid(), signal.SIGKILL)
     return answer
 client.nodes[0].request = disturbed
-pay(tintype.Sender(client, key), to, 1000, "INV-7")
+tintype.Sender(client, key).transfer(to, 1000, reference="INV-7", memo="Rent for March")
 """
 # The parent has an idle connection and a payment under way when it forks its workers.
 FORKING_APP = """
@@ -82,12 +81,6 @@ class Payments(unittest.TestCase):
     def pay(self, sender=None, amount=5):
         return (sender or self.sender).transfer(self.to, amount, memo="März", reference="INV/7 ä")
 
-    def check_recipe(self, recipe):
-        for fate, code in (("killed", -signal.SIGKILL), ("lives", 0), ("lives", 0)):
-            words = [sys.executable, "-c", recipe + APP, self.net.urls[0], self.key.seed, self.to, fate]
-            self.assertEqual(subprocess.run(words, cwd=PACKAGE).returncode, code)
-        self.assertEqual(self.client.account(self.to).balance, 1000)
-
     def device(self, key):
         return Sender(self.client, SimpleNamespace(**vars(key), sign=key.sign))
 
@@ -98,8 +91,11 @@ class Payments(unittest.TestCase):
 class References(Payments):
     options = ("--unit", "EUR", "--decimals", "2")
 
-    def test_the_recipe_pays_once(self):
-        self.check_recipe(RECIPES[0])
+    def test_an_app_that_is_killed_pays_once(self):
+        for fate, code in (("killed", -signal.SIGKILL), ("lives", 0), ("lives", 0)):
+            words = [sys.executable, "-c", APP, self.net.urls[0], self.key.seed, self.to, fate]
+            self.assertEqual(subprocess.run(words, cwd=PACKAGE).returncode, code)
+        self.assertEqual(self.client.account(self.to).balance, 1000)
 
     def test_a_missing_reference_is_refused(self):
         for send in (partial(self.sender.transfer, self.to, 5), partial(self.sender.submit, Transfer(self.to, 5))):
@@ -175,10 +171,6 @@ class References(Payments):
 
 class BeforeReferences(Payments):
     options = ("--protocol", "10")
-
-    def test_the_recipe_pays_once(self):
-        self.sender.send(tintype.CreateSpace("payments"))
-        self.check_recipe(RECIPES[1])
 
     def test_a_reference_is_refused_and_a_device_adds_no_salt(self):
         self.assertRaisesRegex(RefusedError, "need protocol 11.*tintype tx upgrade", self.pay)

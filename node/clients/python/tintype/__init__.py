@@ -2,6 +2,7 @@
 a node."""
 
 from .access import replace_key, set_program_owner, set_space_owner
+from .aio import AsyncClient, AsyncHistory, AsyncItems, AsyncSender, AsyncStream
 from .answers import (
     Account,
     Block,
@@ -69,6 +70,7 @@ from .operations import (
     TakeSnapshot,
     Transfer,
 )
+from .payments import Payment
 from .programs import call, deploy, program_address, renounce
 from .proof_checker import ProofChecker
 from .receipts import CallResult, Program, ProgramError, ProgramEvent, QueryResult, Receipt
@@ -76,6 +78,7 @@ from .references import AppliedReference, Unit, memo
 from .saved_proof import VerifiedAnswer, verify_answer
 from .sender import Sender
 from .statement import ProvenParts, Statement, StatementLine
+from .stream import Stream
 from .transactions import Transaction
 
 __all__ = [
@@ -89,6 +92,11 @@ __all__ = [
     "ApproveProtocol",
     "ApproveUnit",
     "ApproveValidator",
+    "AsyncClient",
+    "AsyncHistory",
+    "AsyncItems",
+    "AsyncSender",
+    "AsyncStream",
     "Block",
     "BlockEvent",
     "BlocksUndoneWarning",
@@ -112,6 +120,7 @@ __all__ = [
     "NotVerifiedError",
     "Operation",
     "Parameters",
+    "Payment",
     "Program",
     "ProgramError",
     "ProgramEvent",
@@ -140,6 +149,7 @@ __all__ = [
     "Status",
     "Remedy",
     "Step",
+    "Stream",
     "TakeSnapshot",
     "Transaction",
     "TransactionDetail",

@@ -229,7 +229,7 @@ class TransactionDetail:
 
 @dataclass(frozen=True)
 class BlockEvent:
-    """A block that became final. This is the word of the node: read what has changed to verify it."""
+    """A block that became final."""
 
     height: U64
     round: U32
@@ -238,19 +238,21 @@ class BlockEvent:
     proposer: Hash
     time: U64
     transactions: U64
-    """The number of transactions in the block."""
+    """The number of transactions in the block. Not proven if a filter matches none."""
     reports: U64
-    """How many of these are reports of nodes, pages of receipts or steps. No client has sent them."""
+    """How many of these are reports of nodes, pages of receipts or steps. No client has sent them. Not proven."""
     transaction_ids: tuple[Hash, ...]
     """The ids of the transactions. With a filter, only of those that match it."""
     details: tuple[TransactionDetail, ...]
     """The transactions themselves. Empty without a filter, unless they were requested."""
     receipts: tuple[Receipt, ...] = field(default=(), kw_only=True)
     """What the programs in `details` did, with their events."""
+    verified: bool = field(default=False, kw_only=True)
+    """Whether the block, its `details` and its `receipts` are proven. With a filter, a node could omit some."""
 
     @property
     def sent_transactions(self) -> int:
-        """The number of transactions that somebody has sent."""
+        """The number of transactions that somebody has sent. Not proven."""
         return self.transactions - self.reports
 
     @property

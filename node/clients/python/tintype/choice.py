@@ -3,9 +3,12 @@
 import threading
 import time
 from collections.abc import Callable, Sequence
+from contextlib import suppress
+from contextvars import copy_context
 from typing import NamedTuple
 from weakref import WeakKeyDictionary
 
+from .closing import Interrupted, check_open
 from .credentials import DENIED
 from .errors import Error, UnreachableError
 from .marks import BehindError, BlockMark
@@ -133,11 +136,12 @@ def _standings(nodes: Sequence[Node]) -> dict[Node, _Standing]:
     standings = dict.fromkeys(nodes, _Standing())
 
     def probe(node: Node) -> None:
-        standings[node] = _standing(node)
+        with suppress(Interrupted):
+            standings[node] = _standing(node)
 
     threads = []
     for node in nodes:
-        thread = threading.Thread(target=probe, args=[node])
+        thread = threading.Thread(target=probe, args=[node], context=copy_context())
         try:
             thread.start()
             threads.append(thread)
@@ -146,6 +150,7 @@ def _standings(nodes: Sequence[Node]) -> dict[Node, _Standing]:
             probe(node)
     for thread in threads:
         thread.join()
+    check_open()
     return standings
 
 

@@ -1,22 +1,11 @@
-"""Reads from a chain through several nodes.
+"""The public reads and streams. `reader` has what they share."""
 
-The file is long because it is one public class, with a method for each kind of read.
-"""
-
-from __future__ import annotations
-
-import copy
 import json
-import math
 import re
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
-from datetime import timedelta
 from functools import partial
-from typing import Protocol, TypeVar
-from weakref import WeakSet
 
-from .age import DEFAULT_MAX_AGE_SECONDS, AgeLimit
 from .answers import (
     Account,
     Block,
@@ -30,48 +19,39 @@ from .answers import (
     TransactionStatus,
 )
 from .block_details import get_detailed_block
-from .blocks import LightBlock
-from .choice import NodeChoice, newer_nodes
+from .closing import closed_error
 from .codec import U64, Address
-from .errors import Error, InputError, NotVerifiedError, RefusedError, error_from
-from .events import follow_blocks, mark_after
-from .floor import HeightFloor
+from .errors import Error, InputError, NotVerifiedError, RefusedError
+from .event_proofs import EventReader
+from .events import Follower, Start
 from .genesis import Genesis
 from .history import History, JoinedPage, join_pages, read_despite_pruning, wait_for_index
 from .inclusion import get_with_proof
 from .inputs import checked, checked_hash, checked_height, checked_key
 from .key_range import KeyRange, RecordRange
 from .light import Checkpoint
-from .marks import BehindError, BlockMark, check_reached, head_from, read_head, read_light_block
+from .marks import BehindError, BlockMark, check_reached, head_from
 from .meaning import programs_of, uses_programs
-from .node import Node, api_path, nodes_at, waiting_once
+from .node import Node, api_path
 from .operations import Parameters
+from .payments import Payment, payments_in
 from .programs import checked_method, checked_name, is_program, program_address, query_arguments
-from .proof_checker import HASH_DIGITS_MIN, Document, Page, ProofChecker, ProvenTransaction, checking, read_unproven
+from .proof_checker import HASH_DIGITS_MIN, ProvenTransaction, checking, read_unproven
+from .reader import Reader, Segments, checked_subject, read_genesis
 from .receipts import Program, QueryResult, Receipt, query_result, reading
-from .references import AppliedReference, Unit, is_absence, read_reference, read_unit
+from .references import AppliedReference, Unit, read_reference, read_unit
 from .save_proof import ProofSource, reader_of
 from .saved_proof import verify_answer
 from .statement import Moment, Statement, StatementReader
+from .stream import Passed, Stream
 
-T = TypeVar("T")
-L = TypeVar("L", Account, Space, Record)
-Segments = tuple[str | bytes, ...]
-
-PAGE_ITEMS = 1000
 # Each transaction may have a header to verify, and a caller often wants only the newest.
 PAGE_TRANSACTIONS = 20
 # The first digits of an address. A longer text may be a damaged secret, and nodes repeat it.
 ADDRESS_START = re.compile("[0-9a-fA-F]{8,32}")
 
 
-class _Notes(Protocol):
-    """What a sender remembers of calls whose results have not reached their callers."""
-
-    def forget_transaction(self, id: str) -> None: ...
-
-
-class Client:
+class Client(Reader):
     """Reads accounts, spaces, records, blocks and transactions. Many threads can share it.
 
     If a node does not answer, lacks the data, or its answer cannot be verified, the next one is asked. Later requests
@@ -83,41 +63,6 @@ class Client:
     Every answer is verified with its proof, from `trust`. One that is not proven raises `NotVerifiedError`. What does
     not exist raises `RefusedError` with the code `not_found`, which is proven, too.
     """
-
-    def __init__(
-        self,
-        *urls: str,
-        trust: Genesis | Checkpoint | None = None,
-        min_height: int | None = None,
-        token: str | Mapping[str, str | None] | None = None,
-        max_age: float | timedelta = DEFAULT_MAX_AGE_SECONDS,
-        unverified: bool = False,
-        allow_http: bool = False,
-    ) -> None:
-        """`urls` are those of nodes of one chain, such as `localhost:26001`. A `USER:PASSWORD@` in one is for its
-        proxy. `token` is that of the only node, or has one for each URL. `max_age` is in seconds. Without `trust`,
-        reads need `unverified=True`, and then return whatever a node says. A token or a password for an `http://` URL
-        of another host needs `allow_http=True`."""
-        if not urls:
-            raise InputError("malformed", "give the URL of at least one node")
-        self._choice = NodeChoice(nodes_at(urls, token, checked(bool, allow_http, "`allow_http`")))
-        self.checker = ProofChecker(trust, self._light_block, self._light_block_or_later)
-        self._min_height = checked_height(min_height, "min_height") or 0
-        self._floor = HeightFloor(self.checker)
-        self._age = AgeLimit(max_age, trust)
-        self._may_believe = checked(bool, unverified, "`unverified`")
-        # The notes of the senders that use this client.
-        self._notes: WeakSet[_Notes] = WeakSet()
-        # Without trust: what these senders verify with.
-        self._of_senders: tuple[str, ProofChecker, HeightFloor] | None = None
-
-    @property
-    def nodes(self) -> list[Node]:
-        return self._choice.nodes
-
-    @nodes.setter
-    def nodes(self, nodes: list[Node]) -> None:
-        self._choice.nodes = nodes
 
     def status(self) -> Status:
         """The status of a node that answers."""
@@ -284,7 +229,7 @@ class Client:
         """What happened to a transaction. This is verified only if it is in a block."""
         return self._look_up(id, min_height, lambda status, _: status, needs_proof=self.checker.trust is not None)
 
-    def _look_up(
+    def _look_up[T](
         self,
         id: str,
         min_height: int | None,
@@ -311,8 +256,8 @@ class Client:
                 return result_of(status, None)
             proven = self.checker.included(answer, id)
             result = result_of(proven.status, proven)
-            for notes in list(self._notes) if proven.status.verified else ():
-                notes.forget_transaction(proven.status.id or "")
+            for sender in list(self._senders) if proven.status.verified else ():
+                sender.forget_transaction(proven.status.id or "")
             return result
 
         return self._ask_current(read, min_height)
@@ -341,7 +286,7 @@ class Client:
             if not isinstance(found, str) or not found.startswith(account.lower()):
                 raise NotVerifiedError("verification_failed", "the answer is about another account", "ask another node")
             account = found
-        account, space, key = _checked_subject(account, space, key)
+        account, space, key = checked_subject(account, space, key)
         of: list[str | bytes] = ["accounts", account] if account is not None else ["spaces", space or ""]
         if key is not None:
             of += ["records", key]
@@ -444,7 +389,7 @@ class Client:
 
         def read(node: Node, floor: int) -> str:
             # Without the trusted genesis, the node's own only selects the headers.
-            genesis = trust if isinstance(trust, Genesis) else _read_genesis(node)
+            genesis = trust if isinstance(trust, Genesis) else read_genesis(node)
             source = ProofSource(node, genesis, height)
             with reading(), checking():
                 text = source.text_of(read_document(source))
@@ -466,178 +411,75 @@ class Client:
         self,
         *,
         start: int | None = None,
-        after: BlockEvent | str | None = None,
+        after: BlockEvent | Payment | str | None = None,
         account: str | None = None,
         space: str | None = None,
         key_prefix: bytes | None = None,
         details: bool = False,
         failed: bool = False,
-    ) -> Iterator[BlockEvent]:
-        """Follows the chain: yields each block from the height `start` on, or from the next one on, without a gap or a
-        repeat.
+    ) -> Stream[BlockEvent]:
+        """Follows the chain: yields each next block, without a gap or a repeat. With `trust`, each is verified.
 
-        With `account` or `space`, only blocks with transactions that involve this account, or change this space, and
-        only these transactions. `key_prefix` narrows a space to records whose keys begin with it. `details` adds the
-        transactions themselves, which filtered events always have. `failed` adds the failed calls of the program
-        that owns `space`.
+        With `account` or `space`, an event has only the transactions that involve this account, or change this space.
+        Of the blocks without any, only some are yielded, so that `position` stays recent. `key_prefix` narrows a space
+        to records whose keys begin with it. `details` adds the transactions themselves, which filtered events always
+        have. `failed` adds the failed calls of the program that owns `space`.
 
-        The iterator raises `NotVerifiedError` with the code `chain_went_back` if a block that it
-        has passed is not in the chain any more. `after`, an earlier event or its `position`, continues
-        a stream with this check. `start` only warns, with `BlocksUndoneWarning`.
+        `after`, an earlier event or its `position`, continues a stream. After a payment, its block is repeated. `start`
+        begins at a height. The stream raises `chain_went_back` if a block that it has passed is not in the chain any
+        more. With only `start`, it notices a restore from before the call, but no `testnet load`.
         """
-        account, space, key_prefix = _checked_subject(account, space, key_prefix)
-        query = {"account": account, "space": space, "key": key_prefix, "details": "true" if details else None}
-        query["failed"] = "true" if failed else None
-        if after is not None:
-            last = mark_after(after, start)
-            return follow_blocks(self.nodes, last.height + 1, query, last)
-        if start is not None:
-            return follow_blocks(self.nodes, checked(U64, start, "`start`"), query)
-        head = self._ask_current(head_from)
-        return follow_blocks(self.nodes, head.height + 1, query, head)
+        reader = EventReader(self, account, space, key_prefix, details, failed)
+        follower = Follower(self.nodes, self._start_of(after, start), reader, lambda event: [event])
+        return self._owned(Stream(follower.blocks))
 
-    def ask(self, request: Callable[[Node], T]) -> T:
-        """Returns the answer of the first node that has one."""
-        return self._choice.ask(request)
-
-    def advance_to(self, height: int) -> None:
-        """From now on, answers about the latest state have at least this height."""
-        self._floor.rise(checked(U64, height, "the height"))
-
-    def _for_sender(self, chain: str) -> Client:
-        """This client without an age limit. If it has no trust, the result trusts the genesis with this chain id."""
-
-        def read(node: Node) -> Genesis:
-            if (genesis := _read_genesis(node)).chain_id != chain:
-                raise NotVerifiedError("verification_failed", f"{node.url} runs another chain", "ask another node")
-            return genesis
-
-        own = self._without_age_limit()
-        if self.checker.trust is None:
-            known = self._of_senders
-            if known is None or known[0] != chain:
-                checker = ProofChecker(self.ask(read), self._light_block, self._light_block_or_later)
-                known = self._of_senders = chain, checker, HeightFloor(checker)
-            _, own.checker, own._floor = known
-        return own
-
-    def _without_age_limit(self) -> Client:
-        own = copy.copy(self)
-        own._age, own._notes = AgeLimit(math.inf, None), WeakSet()
-        return own
-
-    def _require_trust(self) -> None:
-        if self.checker.trust is None and not self._may_believe:
-            help = (
-                "create the client with `trust=tintype.Genesis.load(path)` and the chain's genesis.json from a source "
-                "that you trust, or with `unverified=True` to believe the nodes"
-            )
-            raise NotVerifiedError("unverified", "cannot verify answers: the client has no root of trust", help)
-
-    def _current_head(self, node: Node) -> BlockMark:
-        """Comes before an answer that has no header. Like that answer, the head is the node's word."""
-        head = read_head(node)
-        self._age.check(node, head.height, head.block_time)
-        return head
-
-    def _ask_current(self, request: Callable[[Node, int], T], min_height: int | None = None) -> T:
-        lowest = max(self._min_height, checked_height(min_height, "min_height") or 0)
-        self._choice.prefer_current()
-        return self._floor.wait_for(self.ask, request, lowest)
-
-    @waiting_once()
-    def _ask_one(self, node: Node, request: Callable[[Node, int], T], min_height: int) -> T:
-        """Waits for this node to reach `min_height`, and asks no other."""
-        return self._floor.wait_for(lambda attempt: attempt(node), request, min_height)
-
-    def _list(
-        self, check: Callable[..., Page[L]], segments: Segments, height: int | None, min_height: int | None
-    ) -> Iterator[L]:
-        """All items of a list. The first page determines the height of the others."""
-        after: str | None = None
-        while True:
-            items, next_after = self._read(
-                partial(check, after=after), segments, height, min_height, after=after, limit=PAGE_ITEMS
-            )
-            yield from items
-            if next_after is None:
-                return
-            after, height = next_after, items[0].height
-
-    def _read(
+    def payments(
         self,
-        check: Callable[[Document], T],
-        segments: Segments,
-        height: int | None,
-        min_height: int | None,
-        **query: str | int | None,
-    ) -> T:
-        """Reads from the state of a height, or from the latest one. An entry that is missing in the latest state of
-        one node is read again from the nodes that are ahead, the newest first."""
-        read = self._state_request(check, segments, height, min_height, **query)
-        try:
-            return self._ask_current(read, min_height)
-        except RefusedError as error:
-            if height is not None or len(self.nodes) == 1 or not is_absence(error):
-                raise
-            absence = error
-        absent_at = absence.details["height"]
-        for node in newer_nodes(self.nodes, self._choice.first, absent_at):
-            try:
-                return self._ask_one(node, read, absent_at + 1)
-            except Error as error:
-                if is_absence(error):
-                    raise
-        raise absence
+        account: str,
+        after: Payment | BlockEvent | str | None = None,
+        *,
+        start: int | None = None,
+        on_position: Callable[[str], object] | None = None,
+    ) -> Stream[Payment]:
+        """Yields each payment that other accounts make to this one, once and in order. A node could omit one.
+
+        `after` is the `position` that you have saved last. Without it, the stream begins now, or at the height `start`.
+        While nothing is paid, the loop calls `on_position` with newer positions. Save these, too, because a node may
+        prune the blocks after an old one. The errors are those of `events`.
+        """
+        account = checked(Address, account, "the account")
+        self._require_trust()
+        begin = self._start_of(after, start)
+
+        def items_of(event: BlockEvent) -> Sequence[Payment | Passed]:
+            return payments_in(event, account, begin, self._may_believe)
+
+        # An app that crashes before its first payment must not begin later the next time.
+        head = begin.seen if after is None else None
+        first = [Passed(f"{head.height}:{head.block_hash}:{head.block_time}")] if head and head.height else []
+        follower = Follower(self.nodes, begin, EventReader(self, account), items_of)
+        return self._owned(Stream[Payment](follower.blocks, first, on_position))
+
+    def _start_of(self, after: object, start: int | None) -> Start:
+        if after is not None and start is not None:
+            raise InputError("malformed", "`start` and `after` both say where to begin", "leave out one of them")
+        if after is not None:
+            return Start.after(after)
+        if start is not None:
+            return Start(max(checked(U64, start, "`start`"), 1))
+        head = self._ask_current(self._verified_head)
+        return Start(head.height + 1, head)
+
+    def _owned[T](self, stream: Stream[T]) -> Stream[T]:
+        self._streams.add(stream)
+        if self._closer.is_closed:
+            raise closed_error()
+        return stream
 
     def _record_at_one_node(self, space: str, key: bytes) -> Record:
         """Like `record`, but faster if the record is missing, because no other node is asked."""
         check = partial(self.checker.record, space=space, key=key)
         return self._ask_current(self._state_request(check, ("spaces", space, "records", key), None, None))
-
-    def _state_request(
-        self,
-        check: Callable[[Document], T],
-        segments: Segments,
-        height: int | None,
-        min_height: int | None,
-        **query: str | int | None,
-    ) -> Callable[[Node, int], T]:
-        """Returns a function that reads from one node, and accepts no latest state below the given height."""
-        height = checked_height(height, "height")
-        if height is not None and height < (checked_height(min_height, "min_height") or 0):
-            raise InputError("malformed", "`height` is below `min_height`", "give only one of them")
-        self._require_trust()
-        path = api_path(*segments, height=height, proof="true", **query)
-
-        def read(node: Node, floor: int) -> T:
-            status, document = node.request(path)
-            if not isinstance(document, dict):
-                raise error_from(document, status)
-            state = self.checker.source(document, status)
-            if height is None and state.height < floor:
-                raise BehindError.at(node, state.height, floor)
-            if height is not None and state.height != height:
-                raise NotVerifiedError(
-                    "verification_failed", f"{node.url} answered for another height than requested", "ask another node"
-                )
-            mark = BlockMark.of(state.header) if state.header and state.certificate else None
-
-            def accept() -> None:
-                self._floor.rise(state.height, mark)
-                if height is None:
-                    self._age.check(node, state.height, mark.block_time if mark else None)
-
-            try:
-                answer = check(document)
-            except RefusedError:
-                # That there is no such entry is an answer, too.
-                accept()
-                raise
-            accept()
-            return answer
-
-        return read
 
     def _space_path(self, name: str) -> Segments:
         if not checked(str, name, "the space"):
@@ -648,32 +490,3 @@ class Client:
         """For a name that the ledger forbids, and that has no path in the API."""
         details = {"verified": self.checker.trust is not None}
         return RefusedError("not_found", f"there is no {what}", "names and keys have at least one byte", details)
-
-    def _light_block(self, height: int) -> LightBlock:
-        return self.ask(lambda node: read_light_block(node, height))
-
-    def _light_block_or_later(self, height: int) -> LightBlock | None:
-        path = api_path("light", height, or_later="true")
-        try:
-            return self.ask(lambda node: read_unproven(LightBlock, node.get(path)))
-        except Error:
-            # The caller reports the block that is missing.
-            return None
-
-
-def _read_genesis(node: Node) -> Genesis:
-    document = node.get(api_path("genesis"))
-    with reading():
-        return Genesis(json.dumps(document))
-
-
-def _checked_subject(
-    account: str | None, space: str | None, key: bytes | None
-) -> tuple[str | None, str | None, bytes | None]:
-    if isinstance(space, bytes):
-        space = space.decode(errors="surrogateescape")
-    return (
-        None if account is None else checked(Address, account, "the account"),
-        None if space is None else checked(str, space, "the space"),
-        None if key is None else checked_key(key),
-    )

@@ -54,6 +54,11 @@ class NotVerifiedError(Error):
     """The answer is proven wrong, or cannot be verified."""
 
 
+class UnreadableEventError(Error):
+    def __init__(self, why: str) -> None:
+        super().__init__("bad_answer", f"the stream has an unreadable event: {why}", "the node may run another version")
+
+
 def bad_answer(status: int, message: str, help: str) -> Error:
     """The error for an answer that no node gives. With 5xx, a proxy could not reach the node."""
     return (UnreachableError if status >= 500 else Error)("bad_answer", message, help)
@@ -75,4 +80,4 @@ def error_from(document: object, status: int) -> Error:
 
 
 class BlocksUndoneWarning(UserWarning):
-    """A stream of events begins after a height whose block a restore has replaced."""
+    """Never issued: such a stream raises `chain_went_back`. An app's warning filters may name this class."""

@@ -5,6 +5,7 @@ import time
 from collections.abc import Callable
 from functools import partial
 
+from .closing import pause
 from .errors import Error, NotVerifiedError
 from .forks import reset_after_fork
 from .marks import BehindError, BlockMark, read_head, read_light_block, read_mark
@@ -71,7 +72,7 @@ class HeightFloor:
                 may_change = (behind or isinstance(error, BehindError)) and error.code != "not_found"
                 if not may_change or time.monotonic() > deadline:
                     raise
-            time.sleep(CATCH_UP_POLL_SECONDS)
+            pause(CATCH_UP_POLL_SECONDS)
 
     def _refuse_other_chain(self, node: Node) -> None:
         """A node of another chain than the trusted one is not behind, and waiting for it does not help."""

@@ -12,6 +12,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 
 from .answers import HistoryPage, TransactionDetail
+from .closing import pause
 from .errors import Error, NotVerifiedError
 from .floor import CATCH_UP_SECONDS
 from .node import Node, api_path
@@ -83,7 +84,7 @@ def wait_for_index(read: Callable[[], JoinedPage], head: int) -> JoinedPage:
     """Repeats `read` for a while until its page reaches `head`. Under load, the index of a history lags behind."""
     deadline = time.monotonic() + CATCH_UP_SECONDS
     while (page := read()).to_height < head and time.monotonic() < deadline:
-        time.sleep(INDEX_POLL_SECONDS)
+        pause(INDEX_POLL_SECONDS)
     return page
 
 

@@ -1,6 +1,6 @@
 """Movements: the reasons for which balances change. No proof covers them."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from .codec import U32, U64, Hash
 
@@ -14,6 +14,8 @@ class Movement:
     to: Hash | None
     """The account that receives. `None` for a deposit, which its entry keeps."""
     amount: U64
+    verified: bool = field(default=False, kw_only=True)
+    """Always false. A statement proves only the sum of its lines."""
 
     def change_of(self, address: str) -> int:
         """What it adds to the balance of the account with this address in hex."""

@@ -6,24 +6,26 @@ import http.client
 import json
 import os
 import re
+import socket
 import ssl
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from contextvars import ContextVar
-from functools import lru_cache
 from typing import Any
 from urllib.parse import SplitResult, quote, urlencode, urlsplit
 
+from .closing import interruptible, run_detached
 from .credentials import check_plain_http, headers_for
-from .errors import InputError, RefusedError, UnreachableError, bad_answer, error_from
+from .errors import InputError, RefusedError, UnreachableError, UnreadableEventError, bad_answer, error_from
 from .pace import Pace
-from .streams import StreamTimeout
+from .quiet import StreamTimeout
 
 CONNECT_SECONDS = 2.0
 REQUEST_SECONDS = 10.0
 # The largest answer is a block with many transactions.
 ANSWER_BYTES_MAX = 64 << 20
 IDLE_CONNECTIONS_MAX = 16
+SET_CA_FILE = "set TINTYPE_CA_FILE for a private authority"
 # The ends of the addresses that people copy from a browser.
 _PAGE = re.compile(r"(/explorer)?/index\.html$|/openapi\.json$|/v1/status$")
 
@@ -90,16 +92,48 @@ def nodes_at(urls: Sequence[str], token: str | Mapping[str, str | None] | None, 
     return [Node(url, token=tokens.get(parse_url(url)), allow_http=allow_http) for url in urls]
 
 
-@lru_cache(maxsize=1)
-def _trusting(ca_file: str) -> ssl.SSLContext:
+def _tls_context(ca_file: str | None) -> ssl.SSLContext:
     """Trusts the certificates in this file besides those of the system."""
     context = ssl.create_default_context()
+    # This flag refuses an authority without the extension `keyUsage`, which `openssl req -x509` leaves out. Chains,
+    # names, dates and the extensions that are present are verified without it.
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
+    if not ca_file:
+        return context
     try:
         context.load_verify_locations(ca_file)
     except OSError as error:
         message = f"cannot use the CA file {ca_file}: {error}"
-        raise InputError("malformed", message, "set TINTYPE_CA_FILE to a PEM file with certificates") from error
+        raise InputError("malformed", message, "TINTYPE_CA_FILE must name a PEM file with certificates") from error
     return context
+
+
+def _interruptible(sock: socket.socket) -> AbstractContextManager[None]:
+    def shut_down() -> None:
+        with suppress(OSError):
+            # `SSLSocket.shutdown` would switch TLS off under the thread that uses the socket.
+            socket.socket.shutdown(sock, socket.SHUT_RDWR)
+
+    return interruptible(shut_down)
+
+
+def _read_body(response: http.client.HTTPResponse) -> bytearray:
+    """Raises `OSError` or `HTTPException` if the answer breaks off."""
+    content = bytearray()
+    while part := response.read1(1 << 16):
+        content += part
+        if len(content) > ANSWER_BYTES_MAX:
+            raise OSError("the answer is too long")
+    if response.length:
+        raise OSError("the answer broke off")
+    return content
+
+
+def _text_of(line: bytes) -> str:
+    with suppress(UnicodeDecodeError):
+        if line.endswith(b"\n"):
+            return line.decode().rstrip("\r\n")
+    raise UnreadableEventError("a line is too long, or not UTF-8")
 
 
 class Node:
@@ -114,12 +148,16 @@ class Node:
         if self._secrets and not allow_http:
             check_plain_http(self._parts)
         self.url = self._parts.geturl()
-        ca_file = os.environ.get("TINTYPE_CA_FILE")
-        self._tls = _trusting(ca_file) if ca_file and self._parts.scheme == "https" else None
+        self._ca_file = os.environ.get("TINTYPE_CA_FILE")
+        self._tls = _tls_context(self._ca_file) if self._parts.scheme == "https" else None
 
-    def __del__(self) -> None:
-        for connection in self._idle:
-            connection.close()
+    def close(self) -> None:
+        """Closes the idle connections."""
+        with suppress(IndexError):
+            while True:
+                self._idle.pop().close()
+
+    __del__ = close
 
     def get(self, path: str, seconds: float = REQUEST_SECONDS) -> dict[str, Any]:
         """Returns the decoded answer. Raises `Error` if the request fails."""
@@ -142,21 +180,19 @@ class Node:
         is_reused = connection.sock is not None
         try:
             try:
-                response = self._send(connection, path, body, seconds)
-            except ConnectionError:
+                response, sock = self._send(connection, path, body, seconds)
+            except ConnectionError, ssl.SSLEOFError:
                 if not is_reused:
                     raise
                 # The node closed the connection while it was idle. This opens it again.
                 connection.close()
-                response = self._send(connection, path, body, seconds)
-            content = bytearray()
-            with response:
-                while part := response.read1(1 << 16):
-                    content += part
-                    if len(content) > ANSWER_BYTES_MAX:
-                        raise OSError("the answer is too long")
-        except (OSError, http.client.HTTPException) as error:
+                response, sock = self._send(connection, path, body, seconds)
+            with response, _interruptible(sock):
+                content = _read_body(response)
+        except BaseException as error:
             connection.close()
+            if not isinstance(error, OSError | http.client.HTTPException):
+                raise
             if timed_out is not None and isinstance(error, TimeoutError) and seconds >= REQUEST_SECONDS:
                 timed_out.add(self)
             raise self._unreachable(error) from error
@@ -167,15 +203,22 @@ class Node:
         return response.status, self._decoded(content, response)
 
     def lines(self, path: str, seconds: float) -> Iterator[str]:
-        """The lines of an answer that does not end by itself. Raises `UnreachableError` after so many seconds without a
-        line."""
+        """The whole lines of an answer that does not end by itself. Raises `UnreachableError` after so many seconds
+        without a line."""
         connection = self._new_connection()
         try:
-            with self._send(connection, path, None, seconds, is_stream=True) as response:
+            response, sock = self._send(connection, path, None, seconds, is_stream=True)
+            with response:
                 if response.status != 200:
-                    raise error_from(self._decoded(response.read(ANSWER_BYTES_MAX), response), response.status)
-                for line in response:
-                    yield line.decode(errors="replace").rstrip("\r\n")
+                    with _interruptible(sock):
+                        content = _read_body(response)
+                    raise error_from(self._decoded(content, response), response.status)
+                while True:
+                    with _interruptible(sock):
+                        line = response.readline(ANSWER_BYTES_MAX)
+                    if not line.endswith(b"\n") and len(line) < ANSWER_BYTES_MAX:
+                        return
+                    yield _text_of(line)
         except (OSError, http.client.HTTPException) as error:
             raise self._unreachable(error) from error
         finally:
@@ -210,43 +253,55 @@ class Node:
         body: bytes | None,
         seconds: float,
         is_stream: bool = False,
-    ) -> http.client.HTTPResponse:
+    ) -> tuple[http.client.HTTPResponse, socket.socket]:
+        """Also returns the socket, which the connection forgets if the response is its last."""
         if connection.sock is None:
-            connection.connect()
-        connection.sock.settimeout(seconds)
-        pace = Pace(connection.sock, seconds)
+            run_detached(connection.connect, connection.close)
+        sock = connection.sock
+        sock.settimeout(seconds)
+        pace = Pace(sock, seconds)
         if not is_stream:
             connection.response_class = pace.response  # type: ignore[assignment]
         elif isinstance(seconds, StreamTimeout):
             connection.response_class = seconds.response  # type: ignore[assignment]
         target = self._parts.path.rstrip("/") + path
-        if body is None:
-            connection.request("GET", target, headers=self._secrets)
-        else:
-            headers = {"Content-Type": "application/octet-stream", "Content-Length": str(len(body))}
-            connection.request("POST", target, pace.parts(body), headers | self._secrets)
-        return connection.getresponse()
+        with _interruptible(sock):
+            if body is None:
+                connection.request("GET", target, headers=self._secrets)
+            else:
+                headers = {"Content-Type": "application/octet-stream", "Content-Length": str(len(body))}
+                connection.request("POST", target, pace.parts(body), headers | self._secrets)
+            return connection.getresponse(), sock
 
     def _decoded(self, content: bytes | bytearray, response: http.client.HTTPResponse) -> Any:
         status, location = response.status, response.getheader("Location")
         if 300 <= status < 400 and location:
             help = "if you trust that address, use it as the node's URL"
             raise bad_answer(status, f"{self.url} redirects to {location}", help)
+        try:
+            document, is_json = json.loads(content), True
+        except ValueError, RecursionError:
+            document, is_json = None, False
+        # Without a length, only the content shows that an answer has ended early.
+        is_unframed = response.length is None and not response.chunked
+        is_cut_short = not content and status not in (401, 413)
+        if not is_json and is_unframed and (content.startswith((b"{", b"[")) or is_cut_short):
+            raise self._unreachable(OSError(f"the answer broke off after the HTTP status {status}"))
         if status == 401 and not re.search(rb'"code": ?"unauthorized"', content):
             help = "put the right one into the node's URL, as https://USER:PASSWORD@HOST"
             raise RefusedError("unauthorized", f"the proxy at {self.url} asks for a password", help, {"proxy": True})
-        try:
-            return json.loads(content)
-        except (ValueError, RecursionError):
+        if not is_json:
             if status == 413:
                 help = "send less at once, or raise the limit (nginx: `client_max_body_size 8m`)"
-                raise RefusedError("too_large", f"the request is too large for the proxy at {self.url}", help) from None
+                raise RefusedError("too_large", f"the request is too large for the proxy at {self.url}", help)
             message = f"{self.url} did not answer with JSON (HTTP status {status})"
-            raise bad_answer(status, message, "check that this is the URL of a running node") from None
+            raise bad_answer(status, message, "check that this is the URL of a running node")
+        return document
 
     def _unreachable(self, error: Exception) -> UnreachableError:
         reason = str(error) or type(error).__name__
         help = "check that the node is running and reachable"
         if isinstance(error, ssl.SSLCertVerificationError):
-            help = "check the certificate's names and dates; set TINTYPE_CA_FILE for a private authority"
+            authority = f"{self._ca_file} must contain its authority" if self._ca_file else SET_CA_FILE
+            help = f"check the certificate's names and dates; {authority}"
         return UnreachableError("unreachable", f"cannot reach {self.url}: {reason}", help)

@@ -60,7 +60,7 @@ class FirstResults:
 
     def outcome_of(self, submission: Submission, error: Exception) -> Outcome:
         """The error, unless the reference was applied or may have been."""
-        if not isinstance(error, RefusedError | UndecidedError) or error.code == "stopped":
+        if not isinstance(error, RefusedError | UndecidedError):
             return error
         try:
             first = self.find(submission)

@@ -242,18 +242,25 @@ class ProofChecker:
             details = tuple(self.detail(detail, block) for detail in block.transactions_detail)
             return dataclasses.replace(block, transactions_detail=details)
 
+    def certified(self, document: Document) -> CertifiedHeader:
+        """Verifies the `header` and `certificate` of a transaction or an event. They may be from before a restore."""
+        with checking():
+            if document.get("header") is None or document.get("certificate") is None:
+                raise Unproven("it has no proof of its block")
+            _check_protocol_of(document, may_be_past=True)
+            certified = from_json(CertifiedHeader, document)
+            self._verify_block_header(certified.header, certified.certificate)
+            return certified
+
     def included(self, document: Document, id: str) -> ProvenTransaction:
         """A transaction that was requested with `proof=true`, and whose id begins with `id`."""
         with checking():
             status = read_unproven(TransactionStatus, document)
-            if any(document.get(name) is None for name in ("inclusion", "header", "certificate")):
+            if document.get("inclusion") is None:
                 raise Unproven("it has no proof that the transaction is in a block")
-            _check_protocol_of(document, may_be_past=True)
-            certified, inclusion = from_json(CertifiedHeader, document), from_json(Inclusion, document["inclusion"])
-            header = certified.header
+            header, inclusion = self.certified(document).header, from_json(Inclusion, document["inclusion"])
             _check(status.id is not None and status.id.startswith(id), "it is about another transaction")
             inclusion.verify(status.id or "", header)
-            self._verify_block_header(header, certified.certificate)
             place = (status.height, status.block_hash, document.get("state_root"), status.index)
             expected = (header.height, header.hash, header.state_root, inclusion.index)
             _check(place == expected, "the transaction is in another block or position")

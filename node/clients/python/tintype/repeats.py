@@ -13,6 +13,7 @@ import time
 from dataclasses import replace
 
 from .answers import TransactionStatus
+from .closing import uncovered
 from .errors import Error, RefusedError
 from .operations import Operation
 from .submission import Outcome, Submission
@@ -87,9 +88,16 @@ class Notes:
         self._by_operations: dict[tuple[Operation, ...], dict[Call, None]] = {}
         self._by_id: dict[str, Call] = {}
         self._bytes = 0
+        self.submitted: set[Call] = set()
+        """The futures of `submit` that are undecided, and whose callers do not know that."""
+
+    @property
+    def is_empty(self) -> bool:
+        return not self._left_at
 
     def leave(self, call: Call) -> None:
         with self.lock:
+            self.submitted.discard(call)
             if not call.may_leave_note or call in self._left_at or call.own.reference is not None:
                 return
             self._left_at[call] = time.time()
@@ -134,6 +142,8 @@ class Notes:
             if again or earlier.is_dead:
                 return True
             if earlier.is_open:
+                # Cancelling it would lose the note of a payment that may be committed.
+                call.start()
                 call.own.take_versions(earlier)
                 return True
             call.submission = earlier
@@ -174,8 +184,10 @@ class Notes:
                 anew = repeat.submission = repeat.own
             for call in calls if submission.is_open else ():
                 self.leave(call)
-        for call in calls:
-            call.finish(outcome, is_repeat=call.own is not submission or submission.is_inherited)
+        # The app's callbacks run here.
+        with uncovered():
+            for call in calls:
+                call.finish(outcome, is_repeat=call.own is not submission or submission.is_inherited)
         return anew
 
     def _find(self, operations: tuple[Operation, ...]) -> Call | None:

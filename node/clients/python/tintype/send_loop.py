@@ -32,23 +32,21 @@ The sender acts on proofs, which `evidence` gets. A node's word only decides wha
 
 # Why nothing is lost
 Undecided transactions are sent again until a block decides them, or all nodes refuse the token, the key or the chain.
-The thread ends only then, and a Python program waits for it before it exits. A program that crashes repeats its
-reference.
+The thread ends only then or when the sender is closed, and a Python program waits for it before it exits. A program
+that crashes repeats its reference.
 """
 
 from __future__ import annotations
 
-import math
 import secrets
-import threading
 import time
-from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from itertools import islice, zip_longest
 
 from .answers import Account, TransactionStatus
 from .client import Client
+from .closing import check_open, pause, uncovered
 from .credentials import DENIED
 from .errors import Error, NotVerifiedError, RefusedError, UnreachableError
 from .evidence import Evidence
@@ -58,9 +56,9 @@ from .mix_ups import MixUps
 from .node import Node
 from .once import FirstResults
 from .operations import Operation, Transfer
-from .repeats import Call, Notes
 from .salts import add_salts, can_salt
-from .submission import BARRED, WRONG_CHAIN, WRONG_KEY, Outcome, Submission, given_up_error
+from .send_queue import SendQueue
+from .submission import BARRED, WRONG_CHAIN, WRONG_KEY, Outcome, Submission
 from .transactions import Transaction
 from .verdicts import INVALID, submit
 from .window import Window
@@ -93,30 +91,17 @@ USED_NONCE = ("stale_nonce", "not_found")
 UNUSED_NONCE = ("nonce_taken", "future_nonce", "expired")
 
 
-class SendLoop:
-    """The queue and the thread of a `Sender`. Other threads use only what has no underscore."""
+class SendLoop(SendQueue):
+    """What the thread of a `Sender` does. Other threads use only what has no underscore."""
 
-    def __init__(
-        self, client: Client, key: SecretKey, on_signed: Callable[[Transaction], None] | None, notes: Notes
-    ) -> None:
-        self._client = client
+    def __init__(self, client: Client, key: SecretKey, on_signed: Callable[[Transaction], None] | None) -> None:
+        super().__init__(client, key.address)
         self._key = key
         self._on_signed = on_signed
-        self._notes = notes
         self._known: Evidence | None = None
-        self._lock = threading.Lock()
-        # The lock protects these.
-        self._new: deque[Submission] = deque()
-        # The repeats that come too late to continue an earlier call, each with that call.
-        self._late: deque[tuple[Submission, Call]] = deque()
-        self._thread: threading.Thread | None = None
-        self._is_stopping = False
-        # Only the thread writes this: when a transaction was last found in a block.
-        self.advanced_at = -math.inf
         # Only the thread uses these.
         self._window = Window()
         self._vain_waits = 0
-        self._undecided: list[Submission] = []
         self._mix_ups = MixUps()
         self._first = FirstResults(self.evidence, self._key.address)
         self._next_nonce = 0
@@ -132,22 +117,6 @@ class SendLoop:
         # Why the last node did not help. Shown as the cause of a timeout.
         self.problem: Error | None = None
 
-    def stop(self) -> None:
-        with self._lock:
-            self._is_stopping = self._thread is not None
-
-    def enqueue(self, submission: Submission, late_after: Call | None = None) -> None:
-        with self._lock:
-            if self._thread is None:
-                # A thread that a daemon starts would be a daemon, and the program would not wait for it.
-                thread = threading.Thread(target=self._run, name=f"sender of {self._key.address[:8]}", daemon=False)
-                thread.start()
-                self._thread = thread
-            if late_after is None:
-                self._new.append(submission)
-            else:
-                self._late.append((submission, late_after))
-
     def evidence(self) -> Evidence:
         """Raises `Error` if this is the first use, and no node answers."""
         if self._known is None:
@@ -155,51 +124,40 @@ class SendLoop:
         return self._known
 
     def _end(self, submission: Submission, outcome: Outcome, may_go_on: bool = True) -> None:
-        if anew := self._notes.end(submission, outcome, may_go_on):
+        if anew := self.notes.end(submission, outcome, may_go_on):
             self.enqueue(anew)
 
     def _fail(self, submission: Submission, error: Exception, may_go_on: bool = True) -> None:
         self._end(submission, self._first.outcome_of(submission, error), may_go_on)
 
-    def _run(self) -> None:
-        """Works until everything is decided."""
+    def _work(self) -> None:
         is_started = False
         # Nothing is undecided, and the chain may have gone back since the last transaction.
         self._next_nonce = self._height = self._vain_waits = 0
         self._window = Window()
         self._barred.clear()
-        try:
-            while self._has_work():
-                if self._late:
-                    self._decide_late_repeats()
-                    continue
-                try:
-                    if not is_started:
-                        self._read_account()
-                        is_started = True
-                    self._send_undecided()
-                    self.problem = None
-                    self._barred.clear()
-                except Error as error:
-                    if not is_started and not isinstance(error, UnreachableError):
-                        raise  # For example, there is no such account. Nothing was sent.
-                    if self._is_barred(error):
-                        raise
-                    self.problem = error
-                    self._turn += 1
-                    self._vain_waits = 0
-                    time.sleep(PAUSE_SECONDS)
-                self._drop_decided()
-        except Exception as error:
-            with self._lock:
-                given_up = [*self._undecided, *self._new, *(submission for submission, _ in self._late)]
-                self._undecided.clear()
-                self._new.clear()
-                self._late.clear()
-                self._thread, self._is_stopping = None, False
-            for submission in given_up:
-                if submission.outcome is None and self._notes.start(submission):
-                    self._fail(submission, given_up_error(submission, error), may_go_on=False)
+        while self._has_work():
+            check_open()
+            if self._late:
+                self._decide_late_repeats()
+                continue
+            try:
+                if not is_started:
+                    self._read_account()
+                    is_started = True
+                self._send_undecided()
+                self.problem = None
+                self._barred.clear()
+            except Error as error:
+                if not is_started and not isinstance(error, UnreachableError):
+                    raise  # For example, there is no such account. Nothing was sent.
+                if self._is_barred(error):
+                    raise
+                self.problem = error
+                self._turn += 1
+                self._vain_waits = 0
+                pause(PAUSE_SECONDS)
+            self._drop_decided()
 
     def _drop_decided(self) -> None:
         self._undecided = [one for one in self._undecided if one.versions and one.outcome is None]
@@ -213,15 +171,6 @@ class SendLoop:
         count, now = len(self._client.nodes), time.monotonic()
         since = self._barred.setdefault(self._turn % count, now)
         return len(self._barred) == count or now > since + BARRED_SECONDS
-
-    def _has_work(self) -> bool:
-        with self._lock:
-            if self._is_stopping:
-                raise Error("stopped", "the sender was stopped", "look up the transaction before you send another one")
-            if not self._undecided and not self._new and not self._late:
-                self._thread = None
-                return False
-            return True
 
     def _read_account(self) -> Account:
         """Reads the height of the chain and the next nonce."""
@@ -257,13 +206,16 @@ class SendLoop:
         problems = self._mix_ups.find(self.evidence().reads, (bare for one in batch for bare in one.bare))
         add_salts(self._client, self._key, batch)
         for submission in batch:
+            check_open()
+            # All requests come first, because closing would lose a submission that is in no queue.
             first = self._first.find(submission, is_in_bulk=len(batch) > 1)
+            earlier_result = first and self._first.report(submission, first)
             with self._lock:
                 self._new.popleft()
-            if not self._notes.start(submission):
+            if not self.notes.start(submission):
                 continue
-            if first:
-                self._end(submission, self._first.report(submission, first))
+            if earlier_result:
+                self._end(submission, earlier_result)
                 continue
             if errors := [problems[bare](name) for bare, name in submission.bare.items() if bare in problems]:
                 self._end(submission, errors[0])
@@ -289,9 +241,9 @@ class SendLoop:
                 may_reuse_nonce = self._look_up_earlier(note.submission)
             with self._lock:
                 self._late.popleft()
-            if not self._notes.start(submission):
+            if not self.notes.start(submission):
                 continue
-            if refusal := self._notes.refuse_late(submission, note, may_reuse_nonce):
+            if refusal := self.notes.refuse_late(submission, note, may_reuse_nonce):
                 self._end(submission, refusal, may_go_on=False)
             else:
                 self.enqueue(submission)
@@ -311,7 +263,7 @@ class SendLoop:
             self._settle(earlier, user)
             self._drop_decided()
             return False
-        with self._notes.lock:
+        with self.notes.lock:
             earlier.is_proven, earlier.is_replaced = True, all(user.id != one.id for one in earlier.own_versions)
             if not earlier.is_replaced and user.status == "committed":
                 earlier.outcome = user
@@ -324,7 +276,8 @@ class SendLoop:
         chain, is_salted = self.evidence().chain, can_salt(self._key)
         transaction = Transaction._sign_checked(self._key, chain, nonce, last_valid, operations, is_salted)
         if self._on_signed is not None:
-            self._on_signed(transaction)
+            with uncovered():
+                self._on_signed(transaction)
         submission.versions.append(transaction)
         submission.pending_at.clear()
 

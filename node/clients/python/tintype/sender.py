@@ -7,11 +7,14 @@ import math
 import numbers
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import closing, contextmanager
 from dataclasses import replace
+from typing import Self
 
 from .answers import TransactionStatus
 from .client import Client
+from .closing import public_call
 from .codec import encode_as
 from .errors import Error, InputError, RefusedError, UndecidedError
 from .forks import reset_after_fork
@@ -25,7 +28,7 @@ from .programs import call
 from .receipts import Receipt
 from .references import NO_REFERENCE, checked_reference
 from .references import memo as memo_operation
-from .repeats import Call, Notes
+from .repeats import Call
 from .send_loop import SendLoop
 from .submission import Future, Submission
 from .transactions import Transaction, checked_operations
@@ -40,6 +43,10 @@ class _Patience(float):
 
 
 DEFAULT_TIMEOUT: float = _Patience(60)
+
+
+def transfer_operations(to: str, amount: int, memo: str | None) -> tuple[Operation, ...]:
+    return (Transfer(to, amount),) if memo is None else (Transfer(to, amount), memo_operation(memo))
 
 
 class Sender:
@@ -59,9 +66,7 @@ class Sender:
 
     def _start_empty(self) -> None:
         """What waits at a fork stays with the parent, or both processes would sign it."""
-        self._notes = Notes()
-        self._client._notes.add(self._notes)
-        self._loop = SendLoop(self._client, self._key, self._on_signed, self._notes)
+        self._loop = SendLoop(self._client, self._key, self._on_signed)
 
     def send(
         self,
@@ -84,37 +89,44 @@ class Sender:
         failed. Raises `UndecidedError` with the code `timeout` after `timeout` seconds. By default, it does so
         when no transaction of this sender has got into a block for 60 seconds.
         """
-        return self._send(operations, reference, timeout, again, new_address).result()
+        return self._wait(self._start(operations, reference, timeout, again, new_address), timeout)
 
-    def _send(
+    def _start(
         self, operations: tuple[Operation, ...], reference: str, timeout: float, again: bool, new_address: bool
     ) -> Call:
-        """Returns a call that has ended."""
         if timeout is not None and (isinstance(timeout, bool) or not isinstance(timeout, numbers.Real)):
             raise wrong_type("`timeout`", "a number of seconds", timeout)
         if timeout is not None and math.isnan(timeout):
             raise InputError("malformed", "`timeout` is not a number")
-        future = self._begin(self._checked(operations, reference, new_address), again)
-        try:
-            has_ended = self._wait(future, timeout)
-        except BaseException:
-            self._notes.detach(future)
-            raise
-        if has_ended:
-            return future
-        self._notes.detach(future)
-        raise future.submission.undecided(
-            "timeout", f"it is undecided after {float(timeout):g} s"
-        ) from self._loop.problem
+        return self._begin(self._checked(operations, reference, new_address), again)
 
-    def _wait(self, future: Future, timeout: float | None) -> bool:
+    def _wait(self, future: Call, timeout: float) -> TransactionStatus:
+        try:
+            for seconds in self._waits(future, timeout):
+                concurrent.futures.wait([future], seconds)
+        except BaseException:
+            self._loop.detach(future)
+            raise
+        return self._result(future, timeout)
+
+    def _waits(self, future: Call, timeout: float | None) -> Iterator[float | None]:
+        """The seconds for which the caller waits, and then waits again, until the call has ended or timed out."""
         if not isinstance(timeout, _Patience):
-            concurrent.futures.wait([future], None if timeout is None else min(float(timeout), threading.TIMEOUT_MAX))
-            return future.done()
+            yield None if timeout is None else min(float(timeout), threading.TIMEOUT_MAX)
+            return
         started = time.monotonic()
         while not future.done() and (left := max(started, self._loop.advanced_at) + timeout - time.monotonic()) > 0:
-            concurrent.futures.wait([future], left)
-        return future.done()
+            yield left
+
+    def _result(self, future: Call, timeout: float) -> TransactionStatus:
+        if future.done():
+            return future.result()
+        raise self._give_up(future, "timeout", f"it is undecided after {float(timeout):g} s") from self._loop.problem
+
+    def _give_up(self, future: Call, code: str, reason: str) -> UndecidedError:
+        """The caller stops waiting. The transaction goes on."""
+        self._loop.detach(future)
+        return future.submission.undecided(code, reason)
 
     def transfer(
         self,
@@ -128,8 +140,8 @@ class Sender:
         new_address: bool = False,
     ) -> TransactionStatus:
         """Sends one transfer, like `send`. `memo` says what it is for."""
-        notes = () if memo is None else (memo_operation(memo),)
-        return self._send((Transfer(to, amount), *notes), reference, timeout, again, new_address).result()
+        operations = transfer_operations(to, amount, memo)
+        return self.send(*operations, reference=reference, timeout=timeout, again=again, new_address=new_address)
 
     def call(
         self,
@@ -146,13 +158,25 @@ class Sender:
 
         If the program fails, the error has the code `program_failed`, and `kind` and `fuel` in its details.
         """
-        future = self._send((call(program, method, arguments, amount=amount),), reference, timeout, again, False)
+        future = self._start((call(program, method, arguments, amount=amount),), reference, timeout, again, False)
+        status = self._wait(future, timeout)
+        with self._reading_receipt(future):
+            return self._receipt(status)
+
+    def _receipt(self, status: TransactionStatus) -> Receipt:
+        with public_call(self._loop.closer):
+            return replace(self._loop.evidence().receipt(status.id or ""), repeated=status.repeated)
+
+    @contextmanager
+    def _reading_receipt(self, future: Call) -> Iterator[None]:
+        """If the receipt does not reach the caller, an identical call must not pay again."""
         status = future.result()
         try:
-            return replace(self._loop.evidence().receipt(status.id or ""), repeated=status.repeated)
+            yield
         except BaseException as error:
-            self._notes.detach(future)
+            self._loop.detach(future)
             if not isinstance(error, Error):
+                error.add_note(f"transaction {status.id} is committed")
                 raise
             message = f"transaction {status.id} is committed, but its receipt cannot be read: {error.message}"
             help = "ask for `client.receipt(id)`, or repeat the call with this sender, which only reads the receipt"
@@ -166,7 +190,7 @@ class Sender:
         It raises the `InputError` for hex that only the chain shows to be wrong. If its `result` times out, an
         identical call continues it, as after a timeout of `send`.
         """
-        return self._begin(self._checked(operations, reference, new_address), again)
+        return self._submitted(self._begin(self._checked(operations, reference, new_address), again))
 
     def resume(self, transaction: Transaction) -> Future:
         """Sends a transaction that an earlier run of the program has signed, unless it is already in a block.
@@ -180,12 +204,34 @@ class Sender:
             # If it expired, this sender would sign its operations with the wrong key.
             raise InputError("malformed", "another key has signed this transaction", "use a sender with that key")
         resumed = Submission(transaction.operations, versions=[transaction], may_be_held=True, is_resumed=True)
-        return self._begin(resumed, again=False)
+        return self._submitted(self._begin(resumed, again=False))
 
     def stop(self) -> None:
-        """Gives up what is undecided: its futures raise an error with the code `stopped`. It may still get into a
-        block."""
+        """Gives up what is undecided: its calls raise the error `stopped`, as an `UndecidedError` if the transaction
+        may still get into a block. Later calls are sent."""
         self._loop.stop()
+
+    def close(self) -> None:
+        """Like `stop`, but later calls fail in the same way. Any thread can call it.
+
+        The next sender of this client and account takes over the undecided calls, so that a repeat pays once.
+        """
+        self._loop.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        """Unless the block has raised, first waits for the futures of `submit` while the chain makes progress. Raises
+        `UndecidedError` if some remain."""
+        with closing(self):
+            if kind is None:
+                self._loop.finish()
+
+    def _submitted(self, future: Call) -> Call:
+        self._loop.notes.submitted.add(future)
+        future.add_done_callback(self._loop.notes.submitted.discard)
+        return future
 
     def _checked(self, operations: tuple[Operation, ...], reference: str, new_address: bool) -> Submission:
         """Wrong operations raise an error here, and not in the thread."""
@@ -209,7 +255,7 @@ class Sender:
         if size > TRANSACTION_BYTES_MAX:
             # Nodes would refuse the whole request, with all other transactions in it.
             raise RefusedError("too_large", "a transaction has at most 1 MiB", "split it into smaller transactions")
-        future = Call(self._notes, submission)
-        if self._notes.begin(future, again):
+        future = Call(self._loop.notes, submission)
+        if self._loop.notes.begin(future, again):
             self._loop.enqueue(submission, future.late_after)
         return future

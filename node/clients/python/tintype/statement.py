@@ -14,6 +14,7 @@ from itertools import pairwise
 from typing import NamedTuple
 
 from .age import AgeLimit
+from .closing import pause
 from .errors import Error, NotVerifiedError, RefusedError, error_from
 from .floor import CATCH_UP_SECONDS
 from .genesis import Genesis, GenesisBalances
@@ -211,7 +212,7 @@ class StatementReader:
         page = self._page(node, since, top)
         # Under load, the index of a history lags behind the blocks.
         while page.missing and page.missing[-1].to == top and time.monotonic() < deadline:
-            time.sleep(INDEX_POLL_SECONDS)
+            pause(INDEX_POLL_SECONDS)
             page = self._page(node, since, top)
         listed, below = _Listed(), (top + 1, 0)
         while True:

@@ -21,6 +21,7 @@ Outcome = TransactionStatus | Exception
 
 SEND_AGAIN = "send it again with the same reference: the chain applies it only once"
 REPEAT = "repeat the call with this sender, which continues this transaction, or look it up"
+REPEAT_AFTER_STOP = "repeat the call with this sender, or once it is closed with its client's next, or look it up"
 WRONG_KEY = "wrong_key"
 WRONG_CHAIN = "wrong_chain"
 # The codes with which a node refuses all that a sender may send.
@@ -109,6 +110,8 @@ class Submission:
             help = SEND_AGAIN
         elif self.is_resumed:
             help = "resume it again, or look it up"
+        elif code == "stopped":
+            help = REPEAT_AFTER_STOP
         versions = self.own_versions
         if not versions:
             message = f"the transaction is not signed yet, and may still be committed: {reason}"
@@ -122,7 +125,9 @@ class Submission:
 def given_up_error(submission: Submission, cause: Exception) -> Exception:
     """The error for a submission whose sender has ended. What is signed may be in a block."""
     is_barred = isinstance(cause, Error) and cause.code in BARRED
-    if not submission.versions or (is_barred and not submission.may_be_held):
+    # An earlier call may have sent the same reference.
+    is_repeatable = isinstance(cause, Error) and cause.code == "stopped" and submission.reference is not None
+    if (not submission.versions and not is_repeatable) or (is_barred and not submission.may_be_held):
         return cause
     code, reason = (cause.code, cause.message) if isinstance(cause, Error) else ("stopped", "the sender has failed")
     error = submission.undecided(code, reason)
