@@ -4,7 +4,6 @@ import json
 import re
 import shutil
 import subprocess
-import warnings
 from urllib.request import Request
 
 from harness.program import HTTP, ROOT, TIMEOUT_SECONDS, eventually, request, stop
@@ -202,8 +201,11 @@ class Chains(Scene):
         first, position = re.findall(r"--(?:from|after) [^;]+", failure["error"]["help"])
         for advice, height in ((first, kept["height"] + 1), (position, beyond)):
             self.assert_has(next(self.command("back", f"{advice} --dir back")), height=height, verified=True)
-        with self.assertWarnsRegex(tintype.BlocksUndoneWarning, f"undid blocks {kept['height'] + 1} to"):
-            next(self.python("back", start=start))
+        client = tintype.Client(self.program.url("back"))
+        with self.assertRaisesRegex(tintype.Error, f"undid blocks {kept['height'] + 1} to.*chain_went_back") as raised:
+            next(client.events(start=start))
+        (advised,) = re.findall(r"`start=(\d+)`", raised.exception.help)
+        self.assertEqual(next(client.events(start=int(advised))).height, kept["height"] + 1)
 
         new = self.net.get("back", f"blocks/{undone['height']}")
         far = undone | {"height": 10_000}
@@ -212,7 +214,7 @@ class Chains(Scene):
             position = "{height}:{hash}:{time}".format_map(after)
             streams = [self.command("back", f"--after {position}"), self.javascript("back", after=after)]
             streams.append(self.python("back", after=position))
-            with self.subTest(position), warnings.catch_warnings(action="error", category=UserWarning):
+            with self.subTest(position):
                 if is_lost:
                     status, text = request(f"{self.program.url('back')}/v1/events?after={position}")
                     errors = [json.loads(text), *map(next, streams)]

@@ -42,10 +42,12 @@ def record(found: tintype.Record) -> Any:
 
 def events(start: int, until: int, after: Any, account: str | None, blocks: list[Any]) -> None:
     place: Any = {"after": "{height}:{hash}:{time}".format(**after)} if after else {"start": start}
-    for event in client.events(details=True, account=account, **place):
-        blocks.append(event)
-        if event.height >= until:
-            return
+    with client.events(details=True, account=account, **place) as stream:
+        for event in stream:
+            if account is None or event.details:
+                blocks.append(event)
+            if event.height >= until:
+                return
 
 
 def statement(account: str, *period: Any) -> Any:

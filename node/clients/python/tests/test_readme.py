@@ -40,7 +40,7 @@ class Examples(unittest.TestCase):
         self.addCleanup(net.stop)
         alice, bob = net.key("alice"), net.key("bob").address
         sender = Sender(self.enterContext(net.client()), alice)
-        db = self.enterContext(closing(sqlite3.connect(self.folder / "shop.db", TIMEOUT_SECONDS)))
+        db = self.enterContext(closing(sqlite3.connect(self.folder / "shop.db", timeout=TIMEOUT_SECONDS)))
         env = self.program.env | {"TINTYPE_DIR": str(net.folder), "TINTYPE_NODES": ",".join(net.urls)}
 
         def rows(table):
