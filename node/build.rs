@@ -26,7 +26,7 @@ fn main() {
         let content = fs::read_to_string(file).unwrap();
         let mut content =
             content.replace(&format!("../{}/", CLIENT.0), &format!("..{}/", CLIENT.1));
-        if path.starts_with("/explorer/") && path.ends_with(".js") {
+        if path.ends_with(".js") {
             content = content.split_inclusive('\n').map(without_comment).collect();
         }
         format!("({path:?}, {content:?}.as_bytes()),\n")

@@ -187,11 +187,9 @@ class Chains(Scene):
         self.addCleanup(self.net.kill, "back", "again")
         start = undone["height"] + 1
         for node in ("back", "again"):
-            for events in (
-                self.api(node, f"account={PAYEE}", [("Last-Event-ID", str(undone["height"]))]),
-                self.javascript(node, **{"from": start}),
-            ):
-                self.assertEqual(next(events).get("alarm"), "blocks_undone")
+            events = self.api(node, f"account={PAYEE}", [("Last-Event-ID", str(undone["height"]))])
+            self.assertEqual(next(events).get("alarm"), "blocks_undone")
+            self.assertEqual(next(self.javascript(node, **{"from": start})), {"error": {"code": "chain_went_back"}})
         # The old chain may have got further than the sources of its restore show.
         beyond = self.net.get("back", "past")["undone"][0]["to"] + 2
         self.program.reach("back", beyond)

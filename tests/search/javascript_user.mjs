@@ -69,7 +69,9 @@ async function events({ start, until, after, account, seconds }) {
   const options = { ...(after ? { after } : { from: start }), account, details: true, signal: AbortSignal.timeout(seconds * 1000) };
   try {
     for await (const event of client.events(options)) {
-      if (event.event === 'block' && blocks.push(event) && event.height >= until) break;
+      if (event.event !== 'block' || (account && event.details.length === 0)) continue;
+      blocks.push(event);
+      if (event.height >= until) break;
     }
   } catch (error) {
     return { ...failure(error), blocks };

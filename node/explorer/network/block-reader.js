@@ -71,7 +71,7 @@ export class BlockReader {
         this.#from ||= await this.#firstHeight();
         const { blocks, chain } = this.#network;
         const after = blocks.last && { ...blocks.last, chain: chain?.id };
-        for await (const event of this.#stream.events({ from: this.#from, after, signal: this.#connection.signal })) {
+        for await (const event of this.#stream.blocksFrom(this.#from, { after, signal: this.#connection.signal })) {
           // Events of the old chain may have been on their way.
           if (blocks !== this.#network.blocks) break;
           if (event.event === 'snapshot') this.#network.roots.addHeights([event.height]);
@@ -98,7 +98,7 @@ export class BlockReader {
     }
   }
 
-  /** @type {(block: import('../../clients/javascript/src/events.js').BlockEvent) => void} */
+  /** @type {(block: import('../../clients/javascript/src/block-event.js').BlockEvent) => void} */
   #add(block) {
     const now = Date.now();
     this.#network.committed(block, block.height > this.#oldHeight ? now : Math.min(block.time, now));

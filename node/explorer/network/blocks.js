@@ -22,7 +22,7 @@ export class Blocks {
   /** When the last one arrived here. */
   arrived = 0;
 
-  /** @type {(block: import('../../clients/javascript/src/events.js').BlockEvent, now: number) => void} */
+  /** @type {(block: import('../../clients/javascript/src/block-event.js').BlockEvent, now: number) => void} */
   add({ height, hash, proposer, round, time, transactions, reports }, now) {
     if (height <= (this.last?.height ?? 0)) return;
     this.#blocks.push({ height, hash, proposer, round, time, transactions, sent: transactions - reports });

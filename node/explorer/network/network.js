@@ -193,7 +193,7 @@ export class Network {
     return found ? { url: found.url, refusal: found.refusal ?? '' } : null;
   }
 
-  /** A block became final. @type {(block: import('../../clients/javascript/src/events.js').BlockEvent, now: number) => void} */
+  /** A block became final. @type {(block: import('../../clients/javascript/src/block-event.js').BlockEvent, now: number) => void} */
   committed(block, now) {
     this.blocks.add(block, now);
   }

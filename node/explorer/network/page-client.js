@@ -2,6 +2,7 @@
 
 import { Client } from '../../clients/javascript/src/client.js';
 import { Endpoint } from '../../clients/javascript/src/endpoint.js';
+import { SEEN_NOTHING } from '../../clients/javascript/src/events.js';
 import { tokenOf } from './tokens.js';
 
 /** `Authorization` stays free for the browser's login at a proxy. @type {(url: string) => Endpoint} */
@@ -26,5 +27,15 @@ export class PageClient extends Client {
   /** @param {string} url */
   endpoint(url) {
     return withToken(url);
+  }
+
+  /**
+   * The events from a height on, also if a restore has replaced the block before it.
+   * @param {number} from
+   * @param {import('../../clients/javascript/src/events.js').EventOptions} [options]
+   */
+  blocksFrom(from, options) {
+    const wanted = { ...options, from, [SEEN_NOTHING]: true };
+    return this.events(wanted);
   }
 }

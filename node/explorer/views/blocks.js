@@ -4,6 +4,7 @@ import { h } from '../lib/element.js';
 import { link, text } from '../lib/routes.js';
 import { account } from '../lib/sentences.js';
 import { clock, count, counted } from '../lib/text.js';
+import { PageClient } from '../network/page-client.js';
 import { block as blockLink, card, firstKept, heading, rows } from './parts.js';
 
 const LENGTH = 50;
@@ -11,12 +12,12 @@ const LENGTH = 50;
 /** Newest first. @type {(client: Client, from: number, to: number) => Promise<any[]>} */
 async function read(client, from, to) {
   const found = [];
-  const stop = new AbortController();
-  for await (const event of client.events({ from, signal: stop.signal })) {
-    if (event.event === 'block') found.unshift({ ...event, sent: event.sent_transactions });
+  // The list is a node's word. The page of a block verifies it.
+  for await (const event of new PageClient(client.nodes).blocksFrom(from)) {
+    if (event.event !== 'block') continue;
+    found.unshift({ ...event, sent: event.sent_transactions });
     if (event.height >= to) break;
   }
-  stop.abort();
   return found;
 }
 

@@ -28,7 +28,7 @@ export async function requestDetailedBlock(node, name) {
 /**
  * `name` and `details` say what was requested. Without a `header`, nothing is verified.
  * @type {(answer: any, header: import('./light.js').Header | null, name: number | string, details?: boolean) =>
- *   Promise<import('./client.js').Block>}
+ *   Promise<import('./answers.js').Block>}
  */
 export async function checkedBlock(answer, header, name, details) {
   answer.transactions_detail &&= await Promise.all(answer.transactions_detail.map(readContent));
@@ -37,7 +37,7 @@ export async function checkedBlock(answer, header, name, details) {
   if (name !== 'latest' && `${name}` !== `${header.height}` && !hash.startsWith(`${name}`)) throw invalid('it is another block');
   await verifyTransactions(header, answer.transactions, answer.outcomes);
   const block = { ...withoutProof(answer), ...header, hash, verified: true };
-  /** @type {import('./client.js').TransactionDetail[]} */
+  /** @type {import('./answers.js').TransactionDetail[]} */
   const found = block.transactions_detail ?? [];
   if (found.length !== (details ? block.transactions.length : 0) || found.some((one, at) => one.index !== at || !isInBlock(one, block)))
     throw invalid('a transaction does not match its block');

@@ -8,14 +8,27 @@ import { malformed, nodeUrl, splitLogin, typeOf } from './input.js';
 
 export class Endpoint {
   #headers;
+  #lifetime;
 
   /**
    * @param {string} url
    * @param {Record<string, string>} [headers]
+   * @param {import('./closing.js').Lifetime} [lifetime]
    */
-  constructor(url, headers = {}) {
+  constructor(url, headers = {}, lifetime) {
     this.url = url;
     this.#headers = headers;
+    this.#lifetime = lifetime;
+  }
+
+  /** Ends the requests to this node. */
+  get signal() {
+    return this.#lifetime?.signal;
+  }
+
+  /** The same node, for requests with another lifetime. @type {(lifetime: import('./closing.js').Lifetime) => Endpoint} */
+  during(lifetime) {
+    return new Endpoint(this.url, this.#headers, lifetime);
   }
 
   /** A method, so that no logger prints them. */

@@ -6,7 +6,7 @@ import { entryByPlace, recordsByPlace } from './places.js';
 import { provenEntry, provenPage } from './state.js';
 
 /** @typedef {import('./endpoint.js').Target} Target */
-/** @typedef {import('./client.js').Source} Source */
+/** @typedef {import('./answers.js').Source} Source */
 /** @typedef {import('./light.js').Header} Header */
 /**
  * A node, and the check of its answers. `verifyHeader` returns null if there is nothing to verify with.
@@ -42,7 +42,7 @@ export async function readEntry(from, path, name, height) {
 
 /**
  * @type {(from: CheckedNode, path: string | null, list: 'accounts' | 'spaces' | 'records', space: string,
- *   page: import('./client.js').PageOptions) => Promise<any>}
+ *   page: import('./answers.js').PageOptions) => Promise<any>}
  */
 export async function readPage(from, path, list, space, page) {
   const { height, after, limit } = page;

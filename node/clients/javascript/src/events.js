@@ -1,217 +1,232 @@
-// Follows the events of the chain. When a node fails or lags, another one continues after the last block that arrived.
+// Follows the events of the chain. When a node fails, lags or sends a wrong event, another one continues after the last block that arrived.
 
-import { LagWatch } from './choice.js';
+import { checkForm, readBlockEvent } from './block-event.js';
+import { LagWatch, mostTelling } from './choice.js';
+import { pause } from './closing.js';
 import { isDenied } from './endpoint.js';
-import { escape, open, parseJson, query } from './http.js';
+import { invalid, TintypeError } from './error.js';
+import { ANSWER_MAX_MS, connect, QUIET, unreadable } from './event-source.js';
+import { escape, query } from './http.js';
 import { readIdentity } from './identity.js';
-import { asRequest, checkOptions, malformed, spaceName } from './input.js';
-import { headAfter, headOf, positionAt } from './position.js';
-import { withExactJson } from './programs.js';
-import { readContent } from './transaction.js';
+import { lacksPath, withPaths } from './inclusion.js';
+import { asRequest, checkOptions, spaceName } from './input.js';
+import { headAfter, readPosition, wentBack } from './position.js';
 
-/** @typedef {import('./endpoint.js').Target} Target */
+/** @import { Asked, BlockEvent, NodeEvent } from './block-event.js' */
+/** @import { Client } from './client.js' */
+/** @import { Endpoint } from './endpoint.js' */
+/** @import { After, SeenBlock } from './position.js' */
+/** @import { Reads } from './reads.js' */
+
 /**
  * @typedef {object} EventOptions
  * @property {number} [from] the height of the first block. By default the one after the newest block
- * @property {Position} [after] the last block of an earlier stream. This one
- *   continues after it, and fails if the chain does not have it any more
- * @property {string} [account] only blocks with transactions that concern this account
- * @property {string} [space] only blocks with changes in this space
+ * @property {After | null} [after] the last `position` of an earlier stream. This one continues after it, and fails if the chain does not
+ *   have its block any more
+ * @property {string} [account] only transactions that concern this account
+ * @property {string} [space] only transactions with changes in this space
  * @property {string | Uint8Array} [key] with `space`: only records whose keys begin with this
  * @property {boolean} [details] includes the `details` of the transactions, as with a filter
  * @property {boolean} [failed] with `space`: also the failed calls of its program
+ * @property {import('./age.js').Duration} [maxAge] how old the newest block may be, for a stream that begins now
  * @property {AbortSignal} [signal] ends the stream
  */
-/**
- * A final block. With a filter, it lists only the matching transactions. `reports` is how many transactions are reports of nodes, or pages
- * of receipts. `sent_transactions` counts the others. `receipts` says what the programs in `details` did.
- * @typedef {{ event: 'block', height: number, round: number, hash: string, state_root: string, proposer: string, time: number,
- *   transactions: number, reports: number, sent_transactions?: number, transaction_ids: string[], details?: import('./client.js').TransactionDetail[],
- *   receipts?: import('./programs.js').Receipt[] }} BlockEvent
- */
-/**
- * What happens to one node. Comes only without a filter, except for the alarm `blocks_undone`: a restore
- * has replaced the block before `from`.
- * @typedef {{ event: 'snapshot' | 'sync' | 'alarm' | 'lagged', [field: string]: any }} NodeEvent
- */
+/** @typedef {{ node: Endpoint, head: SeenBlock, hasProofs: boolean } & Awaited<ReturnType<typeof connect>>} Connection */
 
-/** @typedef {import('./position.js').Position} Position */
+/** The option of a caller that has seen nothing before `from`, so that blocks which a restore has undone there do not matter. */
+export const SEEN_NOTHING = Symbol('seen nothing');
 
-const ANSWER_MAX_MS = 5_000;
-/** Nodes send at least a comment every 15 seconds. */
-const SILENCE_MAX_MS = 20_000;
-/** By default, an idle chain is never quiet for this long. */
-const QUIET_MS = 1500;
-/** What a stream yields after each `QUIET_MS` without data. */
-const QUIET = Symbol('quiet');
 const RETRY_MS = 500;
-/** Attempts until nodes that do not answer no longer count, if all others have deleted the blocks or refuse the caller. */
+/** Attempts until nodes that do not answer no longer count, if all others have failed for good. */
 const REFUSALS_MAX = 60;
+const LASTING = /^(pruned|not_followed|verification_failed|unverified|incomplete|unsupported_protocol|no_cryptography)$/;
+
+/** Whether asking this node again would not help. @type {(error: TintypeError) => boolean} */
+const isLasting = ({ code, details }) => LASTING.test(code) || isDenied(code) || details.unreadable === true;
 
 /**
- * Each block comes once, in order, and none is left out. The stream ends with `signal`, or with an error if no node has the blocks any
- * more or accepts its token, or if the chain went back.
- * @param {import('./client.js').Client} client
- * @param {EventOptions} [options]
- * @returns {AsyncGenerator<BlockEvent | NodeEvent, void>}
+ * Yields what `derive` makes of each event. Each block comes once and in order. The stream ends with `signal`, or with an error if the
+ * chain went back, or if all nodes have failed for good. An error of `derive` is one of the node.
+ * @template T
+ * @param {Client} client
+ * @param {Reads} reads
+ * @param {EventOptions} options
+ * @param {AbortSignal} signal
+ * @param {(event: BlockEvent | NodeEvent) => Promise<T>} derive
+ * @returns {AsyncGenerator<T, void>}
  */
-export async function* follow(client, options = {}) {
-  checkOptions(options, ['from', 'after', 'account', 'space', 'key', 'details', 'failed', 'signal']);
-  const { signal, from, after } = options;
-  const filter = asRequest(() => filterOf(options));
+export async function* follow(client, reads, options, signal, derive) {
+  checkOptions(options, ['from', 'after', 'account', 'space', 'key', 'details', 'failed', 'maxAge', 'signal']);
+  const follower = asRequest(() => new Follower(client, reads, options, signal));
+  try {
+    await follower.begin(options);
+    while (!signal.aborted) {
+      const connection = await follower.connect();
+      if (!connection || !(yield* follower.read(connection, derive))) await pause(RETRY_MS, signal);
+    }
+  } catch (error) {
+    if (!signal.aborted) throw error;
+  }
+}
+
+class Follower {
+  #client;
+  #reads;
+  #lifetime;
+  /** A verifier of its own goes forward block by block, however far ahead the client's reads are. */
+  #verifier;
+  #filter;
+  /** @type {Omit<Asked, 'hasProofs'>} */
+  #asked;
+  /** The newest block that the caller has. @type {SeenBlock | undefined} */
+  #seen;
+  #next;
+  /** Whether nothing but a height says where the caller was. */
+  #hasOnlyHeight;
+  /** The nodes that have failed for good at the next block. @type {Map<string, TintypeError>} */
+  #faulty = new Map();
+  #refusals = 0;
+
   /**
-   * The newest block that is known. It is never before the last one that was passed.
-   * @type {Position | undefined}
+   * @param {Client} client
+   * @param {Reads} reads
+   * @param {EventOptions} options
+   * @param {AbortSignal} signal
    */
-  let seen = after;
-  if (from == null) seen ??= await client.ask((node) => headOf(client.endpoint(node)));
-  let next = Number(from ?? (seen?.height ?? 0) + 1);
-  let refusals = 0;
-  let hasOnlyHeight = from != null && after?.height !== next - 1;
-  while (!signal?.aborted) {
-    const before = next;
-    let wentBack;
+  constructor(client, reads, options, signal) {
+    const { from, after, key, details, failed } = options;
+    const account = options.account == null ? null : readIdentity('tt', options.account, 'account');
+    const space = options.space == null ? null : spaceName('space', options.space);
+    const isFiltered = account !== null || space !== null;
+    this.#client = client;
+    this.#reads = reads;
+    this.#lifetime = { signal };
+    this.#verifier = reads.verifying()?.fork(client);
+    this.#filter = query({ account, space, details, failed: failed || null }).replace('?', '&') + (key === undefined ? '' : `&key=${escape(key)}`);
+    this.#asked = { account, isFiltered, hasDetails: isFiltered || `${details}` === 'true', allowsUnverified: reads.allowsUnverified };
+    const isGiven = after != null || (after === undefined && 'after' in options && from == null);
+    const start = isGiven ? readPosition(after) : undefined;
+    this.#seen = start?.block;
+    // The block of a payment may have further payments.
+    const continued = start && start.block.height + (start.payment ? 0 : 1);
+    this.#next = Math.max(Number(from ?? continued ?? 0), 1);
+    this.#hasOnlyHeight = from != null && this.#next !== continued && !(SEEN_NOTHING in options);
+  }
+
+  /** Finds the start of a stream that begins now. @param {EventOptions} options */
+  async begin({ from, maxAge }) {
+    if (from != null || this.#seen) return;
+    const newest = await this.#reads.present({ maxAge }, this.#lifetime);
+    [this.#seen, this.#next] = [newest, newest.height + 1];
+  }
+
+  /** Connects to the first node that can continue. Null if it is worth trying again. @returns {Promise<Connection | null>} */
+  async connect() {
+    /** @type {TintypeError[]} */
+    const errors = [];
+    const attempt = (/** @type {string} */ url) =>
+      this.#open(url).catch((error) => {
+        if (error instanceof TintypeError) errors.push(error);
+        throw error;
+      });
     try {
-      const path = `/v1/events?from=${next}${filter}`;
-      const { node, head, events } = await client.ask((node) =>
-        resume(client.endpoint(node), path, seen, signal).catch((error) => {
-          if (error.code === 'chain_went_back') wentBack = error;
-          throw error;
-        }),
-      );
-      // Only this node has left the chain.
-      wentBack = undefined;
-      seen = head;
-      const watch = new LagWatch();
-      for await (const event of events) {
-        if (event === QUIET) {
-          if (await preferNodesAhead(client, `${node}`, watch, seen)) break;
-          continue;
-        }
-        refusals = 0;
-        if (event.alarm === 'blocks_undone') {
-          if (!hasOnlyHeight) continue;
-          // Most programs pass over the events that are no blocks.
-          console.warn(`tintype: ${event.message}`);
-        }
-        hasOnlyHeight = false;
-        if (event.event === 'nothing') {
-          // Without the hash, blocks that replace the skipped ones would be missed.
-          if (event.height > head.height) seen = await inTime(signal, (ended) => positionAt(node, event.height, ended));
-          next = event.height + 1;
-          continue;
-        }
-        if (event.event === 'block') {
-          const { height, hash, time } = event;
-          if (height < next) continue;
-          if (height > head.height) seen = { chain: head.chain, height, hash, time };
-          next = height + 1;
-          event.sent_transactions = event.transactions - event.reports;
-          event.details &&= await Promise.all(event.details.map(readContent));
-          event.receipts &&= event.receipts.map(withExactJson);
-        }
-        yield event;
-      }
+      return await this.#client.ask(attempt);
     } catch (/** @type {any} */ error) {
-      if (wentBack) throw wentBack;
-      if (error.code === 'bad_request') throw error;
+      const fatal = errors.find(({ code }) => code === 'chain_went_back' || code === 'bad_request');
+      if (fatal) throw fatal;
+      const lasting = errors.filter(isLasting);
+      if (lasting.length === 0) return null;
       // A node with another error may still have the blocks.
-      const isLasting = (/** @type {string} */ code) => code === 'pruned' || isDenied(code);
-      if (isLasting(error.code) && (error.details.codes?.every(isLasting) || ++refusals >= REFUSALS_MAX)) throw error;
+      if (lasting.length === error.details.codes?.length || ++this.#refusals >= REFUSALS_MAX) throw mostTelling(lasting);
+      return null;
     }
-    if (next === before && !signal?.aborted) await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
   }
-}
 
-/**
- * Puts the nodes first that have left `url` behind, and returns whether there are any.
- * @type {(client: import('./client.js').Client, url: string, watch: LagWatch, seen: Position) => Promise<boolean>}
- */
-async function preferNodesAhead(client, url, watch, seen) {
-  const others = client.nodes.filter((other) => other !== url).map((other) => client.endpoint(other));
-  const ahead = (await watch.nodesAhead(client.endpoint(url), others, seen)).map((node) => node.url);
-  if (ahead.length === 0) return false;
-  // The list may have been replaced meanwhile.
-  client.nodes = [...new Set([...ahead.filter((other) => client.nodes.includes(other)), ...client.nodes])];
-  return true;
-}
-
-/** Whether a step takes longer than `QUIET_MS`. @type {(step: Promise<unknown>) => Promise<boolean>} */
-function isQuiet(step) {
-  return new Promise((resolve, reject) => {
-    const timer = setTimeout(resolve, QUIET_MS, true);
-    step.finally(() => clearTimeout(timer)).then(() => resolve(false), reject);
-  });
-}
-
-/** The part of the query that selects transactions. @type {(options: EventOptions) => string} */
-function filterOf({ account, space, key, details, failed, after }) {
-  if (after != null && !(Number.isInteger(after.height) && Number.isInteger(after.time) && typeof after.hash === 'string')) {
-    throw malformed('after is not a block', 'give a block event, or its height, hash and time');
+  /** Opens the stream of a node whose chain has the caller's last block. @type {(url: string) => Promise<Connection>} */
+  async #open(url) {
+    if (this.#faulty.has(url)) throw this.#faulty.get(url);
+    const node = this.#client.endpoint(url).during(this.#lifetime);
+    const head = await headAfter(node, this.#seen, AbortSignal.timeout(ANSWER_MAX_MS));
+    const ask = async (/** @type {true | null} */ proof) => {
+      const path = `/v1/events?from=${this.#next}${this.#filter}${proof ? '&proof=true' : ''}`;
+      return { node, head, hasProofs: proof === true, ...(await connect(node, path)) };
+    };
+    if (!this.#verifier) return ask(null);
+    const connection = await withPaths(ask);
+    if (connection.hasProofs || this.#asked.allowsUnverified) return connection;
+    connection.close();
+    throw lacksPath(node);
   }
-  const filter = {
-    account: account == null ? null : readIdentity('tt', account, 'account'),
-    space: space == null ? null : spaceName('space', space),
-    details,
-    failed: failed || null,
-  };
-  return query(filter).replace('?', '&') + (key === undefined ? '' : `&key=${escape(key)}`);
-}
 
-/**
- * Runs requests that end with `signal`, or if they take too long.
- * @type {<T>(signal: AbortSignal | undefined, step: (ended: AbortSignal) => Promise<T>) =>
- *   Promise<T>}
- */
-function inTime(signal, step) {
-  const limit = new AbortController();
-  const timer = setTimeout(() => limit.abort(), ANSWER_MAX_MS);
-  return step(AbortSignal.any(signal ? [signal, limit.signal] : [limit.signal])).finally(() => clearTimeout(timer));
-}
-
-/**
- * Opens the stream of a node whose chain has the block `seen`.
- * @param {Target} node
- * @param {string} path
- * @param {Position | undefined} seen
- * @param {AbortSignal} [signal]
- */
-async function resume(node, path, seen, signal) {
-  const head = await inTime(signal, (ended) => headAfter(node, seen, ended));
-  return { node, head, events: await connect(node, path, signal) };
-}
-
-/** Opens the stream of a node. @type {(node: Target, path: string, signal?: AbortSignal) => Promise<AsyncGenerator<any, void>>} */
-async function connect(node, path, signal) {
-  const connection = new AbortController();
-  /** Waits for the node, but not for ever. @type {<T>(step: Promise<T>, limit_ms: number) => Promise<T>} */
-  const within = (step, limit_ms) => {
-    const timer = setTimeout(() => connection.abort(), limit_ms);
-    return step.finally(() => clearTimeout(timer));
-  };
-  const ended = AbortSignal.any(signal ? [signal, connection.signal] : [connection.signal]);
-  const { body } = await within(open(node, path, { signal: ended }), ANSWER_MAX_MS);
-  const reader = /** @type {ReadableStream<any>} */ (body).pipeThrough(new TextDecoderStream()).getReader();
-  return (async function* () {
+  /**
+   * Yields the events of a connection until it ends. Returns whether to connect again at once.
+   * @type {<T>(connection: Connection, derive: (event: BlockEvent | NodeEvent) => Promise<T>) => AsyncGenerator<T, boolean>}
+   */
+  async *read(connection, derive) {
+    const { node, head, events } = connection;
+    const [first, watch] = [this.#next, new LagWatch()];
     try {
-      let text = '';
-      for (;;) {
-        const read = within(reader.read(), SILENCE_MAX_MS);
-        while (await isQuiet(read)) yield QUIET;
-        const { done, value } = await read;
-        if (done) return;
-        const events = (text + value).split('\n\n');
-        text = events.pop() ?? '';
-        for (const event of events) {
-          const [, data] = /^data:(.*)$/m.exec(event) ?? [];
-          const [, id] = /^id: *(\d+)$/m.exec(event) ?? [];
-          if (data) yield parseJson(data);
-          // No block up to this height has a matching transaction.
-          else if (id) yield { event: 'nothing', height: Number(id) };
+      for await (const given of events) {
+        if (given === QUIET) {
+          if (await this.#preferNodesAhead(node.url, watch, { ...head, height: Math.max(head.height, this.#seen?.height ?? 0) })) return true;
+          continue;
+        }
+        checkForm(node, given);
+        if (given.event === 'block') {
+          if (given.height >= this.#next) yield await this.#takeBlock(connection, given, derive);
+        } else if (given.alarm === 'blocks_undone') {
+          if (this.#hasOnlyHeight) throw undone(given, this.#next - 1, head);
+        } else if (!this.#asked.isFiltered) {
+          yield await derive({ ...given, verified: false });
         }
       }
+    } catch (thrown) {
+      const error = thrown instanceof TintypeError ? thrown : unreadable(node, thrown);
+      if (error.code === 'chain_went_back') throw error;
+      if (isLasting(error)) this.#faulty.set(node.url, error);
     } finally {
-      connection.abort();
+      connection.close();
     }
-  })();
+    // A node whose streams break off before their first block is no better than one that does not answer.
+    if (this.#next === first) this.#client.nodes = [...this.#client.nodes].sort((a, b) => Number(a === node.url) - Number(b === node.url));
+    return this.#next > first || this.#faulty.has(node.url);
+  }
+
+  /** Checks a block, and moves on only if all of it can be used. @type {<T>(connection: Connection, given: any, derive: (event: BlockEvent) => Promise<T>) => Promise<T>} */
+  async #takeBlock({ node, head, hasProofs }, given, derive) {
+    const { event, header } = await readBlockEvent(this.#reads.checked(node, Infinity, this.#verifier), given, { ...this.#asked, hasProofs });
+    const [{ height, hash, time }, seen] = [event, this.#seen];
+    if (header && !this.#asked.isFiltered && height !== this.#next) throw invalid(`its events leave out block ${this.#next}`);
+    // The node's status has no proof, but this header has one.
+    if (header && seen?.height && (height === seen.height ? hash !== seen.hash : height === seen.height + 1 && header.parent !== seen.hash)) {
+      throw wentBack(seen, head);
+    }
+    const derived = await derive(event);
+    if (height >= (seen?.height ?? 0)) this.#seen = { chain: header?.chain ?? head.chain, height, hash, time };
+    this.#next = height + 1;
+    this.#hasOnlyHeight = false;
+    this.#refusals = 0;
+    this.#faulty.clear();
+    return derived;
+  }
+
+  /**
+   * Puts the nodes first that have left `url` behind, and returns whether there are any.
+   * @type {(url: string, watch: LagWatch, known: SeenBlock) => Promise<boolean>}
+   */
+  async #preferNodesAhead(url, watch, known) {
+    const client = this.#client;
+    const others = client.nodes.filter((other) => other !== url && !this.#faulty.has(other)).map((other) => client.endpoint(other));
+    const ahead = (await watch.nodesAhead(client.endpoint(url), others, known)).map((node) => node.url);
+    if (ahead.length === 0) return false;
+    // The list may have been replaced meanwhile.
+    client.nodes = [...new Set([...ahead.filter((other) => client.nodes.includes(other)), ...client.nodes])];
+    return true;
+  }
+}
+
+/** The error for the alarm `blocks_undone`. @type {(alarm: { message: string, subject: string }, seen_height: number, head: SeenBlock) => TintypeError} */
+function undone({ message, subject }, seen_height, { height, chain }) {
+  const help = `discard what you derived from the undone blocks, and start again with \`from: ${subject}\`; or pass a position as \`after\``;
+  return new TintypeError('chain_went_back', message, help, { seen_height, height, chain });
 }

@@ -14,8 +14,9 @@ import { isVerdict, unclear } from './verdicts.js';
 /**
  * What a client gives its senders. `reader` is a client with the same nodes that always verifies, if
  * need be against a node's genesis, and has no limit on the age of blocks. `isTrusted` says whether
- * the caller has supplied the root of trust.
- * @typedef {{ reader: import('./client.js').Client, checked: (url: string) => import('./entries.js').CheckedNode, isTrusted: boolean }} SenderAccess
+ * the caller has supplied the root of trust. The reader's requests last as long as `demand`. `closing` is aborted when the client is closed.
+ * @typedef {{ reader: import('./client.js').Client, checked: (url: string) => import('./entries.js').CheckedNode, isTrusted: boolean,
+ *   demand: import('./closing.js').Demand, closing: AbortSignal }} SenderAccess
  */
 
 /** The method of a client that returns its `SenderAccess`. */

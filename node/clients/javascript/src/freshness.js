@@ -5,8 +5,8 @@
 import { CURRENT_MS, newestNode } from './choice.js';
 import { behind, contradicts, headOf } from './position.js';
 
-/** @typedef {import('./endpoint.js').Target} Target */
-/** @typedef {import('./position.js').Position} Position */
+/** @typedef {import('./endpoint.js').Endpoint} Endpoint */
+/** @typedef {import('./position.js').SeenBlock} SeenBlock */
 /**
  * `heightOf` is the height of an answer's state: `Infinity` if it holds at any later one, and null
  * if it does not say. `isPast` marks a read of a given height: an entry that is missing there stays so.
@@ -41,7 +41,7 @@ async function repeatWhileBehind(read) {
 }
 
 export class Freshness {
-  /** The newest block with a transaction of this client. @type {Position | undefined} */
+  /** The newest block with a transaction of this client. @type {SeenBlock | undefined} */
   written;
   /** The node that was last found to be current, and until when that holds. */
   #current = { node: '', until: 0 };
@@ -50,7 +50,7 @@ export class Freshness {
 
   /**
    * @param {Pick<import('./client.js').Client, 'ask' | 'nodes' | 'endpoint'>} client
-   * @param {(node: Target, head: Position, written: Position) => Promise<boolean>} confirm whether
+   * @param {(node: Endpoint, head: SeenBlock, written: SeenBlock) => Promise<boolean>} confirm whether
    *   to believe that the chain went back
    */
   constructor(client, confirm) {
@@ -58,7 +58,7 @@ export class Freshness {
     this.confirm = confirm;
   }
 
-  /** @type {(block: Position) => void} */
+  /** @type {(block: SeenBlock) => void} */
   wrote(block) {
     if (!this.written || block.height > this.written.height || block.time > this.written.time) this.written = block;
   }
@@ -73,30 +73,38 @@ export class Freshness {
   }
 
   /**
-   * Like `ask` of the client, but only a node that is new enough counts.
-   * @type {<T>(wanted: Wanted, attempt: (node: Target) => Promise<T>) => Promise<T>}
+   * Like `ask` of a client with the same nodes, but only a node that is new enough counts.
+   * @template T
+   * @param {Freshness['client']} client
+   * @param {Wanted} wanted
+   * @param {(node: Endpoint) => Promise<T>} attempt
+   * @returns {Promise<T>}
    */
-  async ask(wanted, attempt) {
+  async ask(client, wanted, attempt) {
     const written = this.written;
     const { nodes } = this.client;
     if (nodes.length > 1 && (nodes[0] !== this.#current.node || Date.now() > this.#current.until)) await (this.#choosing ??= this.#choose());
     // Writes that end during a read do not count for it, or a busy client might never get an answer.
-    return repeatWhileBehind((watch) => this.client.ask((node) => this.read(this.client.endpoint(node), this.written && written, wanted, attempt).catch(watch)));
+    return repeatWhileBehind((watch) => client.ask((node) => this.#read(client.endpoint(node), this.written && written, wanted, attempt).catch(watch)));
   }
 
   /**
    * Waits for this node to reach `wanted.minHeight`, and asks no other.
-   * @type {<T>(node: Target, wanted: Wanted, attempt: (node: Target) => Promise<T>) => Promise<T>}
+   * @template T
+   * @param {Endpoint} node
+   * @param {Wanted} wanted
+   * @param {(node: Endpoint) => Promise<T>} attempt
+   * @returns {Promise<T>}
    */
   askOne(node, wanted, attempt) {
-    return repeatWhileBehind((watch) => this.read(node, undefined, wanted, attempt).catch(watch));
+    return repeatWhileBehind((watch) => this.#read(node, undefined, wanted, attempt).catch(watch));
   }
 
   /**
-   * @type {<T>(node: Target, written: Position | undefined, wanted: Wanted, attempt: (node: Target)
+   * @type {<T>(node: Endpoint, written: SeenBlock | undefined, wanted: Wanted, attempt: (node: Endpoint)
    *   => Promise<T>) => Promise<T>}
    */
-  async read(node, written, wanted, attempt) {
+  async #read(node, written, wanted, attempt) {
     const needed = Math.max(Number(wanted.minHeight ?? 0), written?.height ?? 0);
     const answer = attempt(node);
     if (needed === 0) return answer;
@@ -107,7 +115,7 @@ export class Freshness {
     const head = await headOf(node);
     if (written && contradicts(written, head) && (await this.confirm(node, head, written))) {
       if (this.written === written) this.written = undefined;
-      return this.read(node, undefined, wanted, attempt);
+      return this.#read(node, undefined, wanted, attempt);
     }
     // The node may have caught up only after its answer.
     if (height == null && head.height >= needed) return attempt(node);

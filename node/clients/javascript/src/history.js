@@ -10,7 +10,7 @@ import { invalid, TintypeError } from './error.js';
 /**
  * `missing` are the blocks that no node has searched, also for the following pages. `complete`
  * says that there are none.
- * @typedef {{ transactions: (import('./client.js').TransactionDetail & { verified: boolean })[], next: string | null,
+ * @typedef {{ transactions: (import('./answers.js').TransactionDetail & { verified: boolean })[], next: string | null,
  *   from_height: number, to_height: number, complete: boolean, missing: Heights[] }} HistoryPage
  */
 

@@ -1,5 +1,6 @@
 // Requests to one node.
 
+import { onAbort } from './closing.js';
 import { exact } from './codec.js';
 import { TintypeError } from './error.js';
 import { toHex } from './hex.js';
@@ -55,19 +56,39 @@ export function genesisIn(text) {
   throw new TintypeError('bad_request', 'trust is neither a genesis nor HEIGHT:HASH', 'give the text of genesis.json, not its path');
 }
 
+/** The codes of Node.js for a connection that the other side has closed. Browsers repeat such a read by themselves. */
+const CLOSED = ['UND_ERR_SOCKET', 'ECONNRESET', 'EPIPE'];
+const BROKEN_OFF = 'its answer broke off';
+/** The errors of requests whose connection ended early. @type {WeakSet<object>} */
+const cutShort = new WeakSet();
+
 /** The error for a node that does not answer. @type {(node: Target, cause: any) => TintypeError} */
 export function unreachable(node, cause) {
   const why = cause?.cause?.message || cause?.message || cause;
   // Browsers do not tell a page whether the node is down or refuses the page.
   const { origin } = globalThis.location ?? {};
   const allows = origin && `${node}` && !`${node}`.startsWith(origin) ? `, and that it allows pages of ${origin}` : '';
-  return new TintypeError('unreachable', `cannot reach ${`${node}` || 'the node'}: ${why}`, `check that the node is running and reachable${allows}`);
+  const message = `cannot reach ${`${node}` || 'the node'}: ${why}`;
+  const error = new TintypeError('unreachable', message, `check that the node is running and reachable${allows}`);
+  if (CLOSED.includes(cause?.cause?.code) || cause === BROKEN_OFF) cutShort.add(error);
+  return error;
 }
 
 const REDIRECTS_MAX = 5;
 
-/** The codes of Node.js for a connection that the other side has closed. Browsers repeat such a read by themselves. */
-const CLOSED = ['UND_ERR_SOCKET', 'ECONNRESET', 'EPIPE'];
+/** Where Node.js keeps the connections of `fetch`, with the app's settings for proxies and certificates. */
+const DISPATCHER = Symbol.for('undici.globalDispatcher.2');
+
+/**
+ * The option that makes Node.js use HTTP/1.1, where an abort closes the connection. With HTTP/2, later requests would
+ * use a dead connection until its second ping, after two minutes.
+ */
+function withoutHttp2() {
+  // Node.js creates its dispatcher when a class of `fetch` is first used.
+  const own = globalThis.Headers && /** @type {any} */ (globalThis)[DISPATCHER];
+  const dispatch = (/** @type {object} */ options, /** @type {unknown} */ handler) => own.dispatch({ ...options, allowH2: false }, handler);
+  return own ? { dispatcher: { dispatch, isMockActive: own.isMockActive } } : {};
+}
 
 /**
  * Fetches a URL, and follows only redirects that keep the host, TLS and the method. Browsers do not
@@ -77,9 +98,7 @@ const CLOSED = ['UND_ERR_SOCKET', 'ECONNRESET', 'EPIPE'];
  */
 async function fetchOnHost(node, url, options, redirects = 0) {
   const secrets = typeof node === 'string' ? {} : node.headers();
-  const send = () => fetch(url, { ...options, headers: { ...options?.headers, ...secrets }, redirect: 'manual' });
-  // A node that starts over closes its idle connections, and a request may cross that.
-  const sent = send().catch((error) => (!options?.body && CLOSED.includes(error?.cause?.code) ? send() : Promise.reject(error)));
+  const sent = fetch(url, { ...options, ...withoutHttp2(), headers: { ...options?.headers, ...secrets }, redirect: 'manual' });
   const response = await sent.catch((cause) => {
     const error = unreachable(node, cause);
     if (/certificate/.test(error.message)) error.help = 'check its certificate; set NODE_EXTRA_CA_CERTS for a private authority';
@@ -89,7 +108,7 @@ async function fetchOnHost(node, url, options, redirects = 0) {
   if (!location && response.type !== 'opaqueredirect') {
     return redirects > 0 ? Object.defineProperty(response, 'redirected', { value: true }) : response;
   }
-  await response.body?.cancel();
+  await response.body?.cancel().catch(() => {});
   if (location && URL.canParse(location, url) && redirects < REDIRECTS_MAX && (!options?.body || response.status >= 307)) {
     const [from, to] = [new URL(url), new URL(location, url)];
     const isSafe = to.hostname === from.hostname && ['https:', from.protocol].includes(to.protocol);
@@ -99,17 +118,30 @@ async function fetchOnHost(node, url, options, redirects = 0) {
   throw new TintypeError('bad_answer', `${node} redirects to ${location || 'another URL'}`, "if you trust that address, use it as the node's URL");
 }
 
+/**
+ * The JSON of a response, or undefined if it has something else, such as a proxy's page. A response that breaks off counts as lost:
+ * its status alone does not say who has answered what.
+ * @type {(node: Target, response: Response, body: Promise<string>) => Promise<any>}
+ */
+async function documentOf(node, { ok, headers }, body) {
+  const text = await body.catch((cause) => Promise.reject(unreachable(node, cause instanceof TypeError ? BROKEN_OFF : cause)));
+  try {
+    return parseJson(text);
+  } catch {
+    // Without a length, or behind a proxy that buffers, only the text shows that its end is missing.
+    const isJson = /^\s*[[{]/.test(text) || (text === '' && (ok || /json/.test(`${headers.get('content-type')}`)));
+    if (isJson) throw unreachable(node, BROKEN_OFF);
+    return undefined;
+  }
+}
+
 /** Requests a path. The response is successful. @type {(node: Target, path: string, options?: RequestInit) => Promise<Response>} */
 export async function open(node, path, options) {
   const response = await fetchOnHost(node, `${node}${path}`, options);
   if (response.ok) return response;
-  const text = await response.text().catch(() => '');
-  let document;
-  try {
-    document = parseJson(text);
-  } catch {
-    // Not a node's answer.
-    if (response.status === 413) throw new TintypeError('too_large', `the request is too large for the proxy at ${node}`, 'raise its limit');
+  const document = await documentOf(node, response, response.text());
+  if (document === undefined && response.status === 413) {
+    throw new TintypeError('too_large', `the request is too large for the proxy at ${node}`, 'raise its limit');
   }
   // Whoever redirected the request may also have passed it on.
   const passedOn = response.redirected ? { redirected: true } : undefined;
@@ -130,28 +162,33 @@ export async function open(node, path, options) {
  */
 export async function exchange(node, path, body, signal) {
   const post = { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) };
-  const pace = signal ? undefined : new Pace(post.body?.length ?? 0);
+  const controller = new AbortController();
+  const unwatch = onAbort([signal, typeof node === 'string' ? null : node.signal], (reason) => controller.abort(reason));
+  const pace = signal ? undefined : new Pace(controller, post.body?.length ?? 0);
   try {
-    const response = await open(node, path, { ...(body === undefined ? {} : post), signal: signal ?? pace?.signal });
-    const text = await (pace?.read(response) ?? response.text()).catch((cause) => {
-      throw unreachable(node, cause);
-    });
-    return { answer: parseJson(text), redirected: response.redirected };
+    const response = await open(node, path, { ...(body === undefined ? {} : post), signal: controller.signal });
+    const answer = await documentOf(node, response, pace?.read(response) ?? response.text());
+    if (answer === undefined) throw new TintypeError('bad_answer', `the answer of ${node} is no JSON`, 'check that the URL is that of a node');
+    return { answer, redirected: response.redirected };
   } finally {
     pace?.stop();
+    unwatch();
   }
 }
 
 /** Aborts a request that falls below a minimum rate, however long it takes as a whole. */
 class Pace {
-  #controller = new AbortController();
-  signal = this.#controller.signal;
+  #controller;
   #deadline = 0;
   /** @type {ReturnType<typeof setTimeout> | undefined} */
   #timer;
 
-  /** @param {number} uploadBytes */
-  constructor(uploadBytes) {
+  /**
+   * @param {AbortController} controller
+   * @param {number} uploadBytes
+   */
+  constructor(controller, uploadBytes) {
+    this.#controller = controller;
     this.#abortAt(performance.now() + TIMEOUT_MS + uploadBytes / UPLOAD_BYTES_PER_MS_MIN);
   }
 
@@ -186,7 +223,11 @@ class Pace {
  * the time limit.
  * @type {(node: Target, path: string, body?: unknown, signal?: AbortSignal) => Promise<any>}
  */
-export const request = async (node, path, body, signal) => (await exchange(node, path, body, signal)).answer;
+export async function request(node, path, body, signal) {
+  const send = () => exchange(node, path, body, signal);
+  // A node that starts over closes its connections, and a request may cross that.
+  return (await send().catch((error) => (body === undefined && cutShort.has(error) ? send() : Promise.reject(error)))).answer;
+}
 
 /** The query string with the options that are given. @type {(options: Record<string, any>) => string} */
 export function query(options) {

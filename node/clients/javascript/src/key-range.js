@@ -8,7 +8,7 @@ import { provenEntry } from './state.js';
 
 /**
  * `fromKey` and `toKey` belong to the range.
- * @typedef {import('./client.js').AtHeight & { prefix?: string | Uint8Array, fromKey?: string | Uint8Array, toKey?: string | Uint8Array,
+ * @typedef {import('./answers.js').AtHeight & { prefix?: string | Uint8Array, fromKey?: string | Uint8Array, toKey?: string | Uint8Array,
  *   reverse?: boolean, limit?: number }} RangeOptions
  */
 
@@ -24,7 +24,7 @@ export function rangeQuery(options) {
 /**
  * Checks the order of an answer, and with a `root` its proofs.
  * @type {(answer: any, root: string | undefined, space: string, options: RangeOptions) => Promise<{
- *   records: import('./client.js').SpaceRecord[], next: Uint8Array | null, complete: boolean }>}
+ *   records: import('./answers.js').SpaceRecord[], next: Uint8Array | null, complete: boolean }>}
  */
 export async function readRange({ records: listed, next_hex }, root, space, { prefix, fromKey: from, toKey: to, reverse }) {
   // Hex sorts like its bytes.

@@ -17,13 +17,16 @@ import { asExecuted, concerns, readContent } from './transaction.js';
 export async function lookUp(from, id, verify) {
   const read = (/** @type {true | null} */ proof) => request(from.node, lookupPath(id, { proof }));
   const given = await (verify ? withPaths(read) : read(null));
-  const { receipt: _receipt, outcome: _outcome, header: _header, certificate: _certificate, inclusion, ...answer } = await readContent(given);
+  // No proof covers what a node says about the first use of a reference.
+  const { repeated: _repeated, first: _first, ...content } = await readContent(given);
+  const { receipt: _receipt, outcome: _outcome, header: _header, certificate: _certificate, inclusion, ...answer } = content;
   if (!answer.height || !verify) {
     const readPage = async () => readContent(await request(from.node, lookupPath(escape(given.receipt.page), {})));
     return { found: { ...answer, verified: false }, readReceipt: async () => receiptIn(await readPage(), answer) };
   }
   if (!answer.id.startsWith(id)) throw invalid('it is another transaction');
   const { header, outcome } = await verifyLookup(from, given, true);
+  if (!answer.transaction) throw new TintypeError('unverified', 'the answer lacks the signed transaction', 'ask another node');
   const found = await withFacts({ ...asExecuted(answer, header), code: outcome === 'applied' ? null : outcome, time: header.time, verified: true });
   return { found, readReceipt: async () => receiptIn(await receiptPageOf(header, inclusion), found) };
 }
@@ -61,12 +64,23 @@ export async function checkedHistory(from, { headers = [], ...page }, subject, s
     }
     if (!inclusion) throw lacksPath(from.node);
     const header = await headerAt(given.height);
-    await verifyPath(header.transactions_root, given.id, inclusion);
-    const one = asExecuted(given, header);
-    const isProven = one.transaction && one.index === inclusion.index && one.outcome === inclusion.outcome && one.time === header.time;
-    const receipt = async () => receiptIn(await receiptPageOf(header, inclusion), one);
-    if (!isProven || !(concerns(one, subject) || (await concernsByProgram(one, subject, receipt)))) throw invalid('a transaction does not match its block');
-    transactions.push({ ...one, verified: true });
+    transactions.push(await provenInBlock(header, given, inclusion, subject, async () => receiptIn(await receiptPageOf(header, inclusion), given)));
   }
   return { ...page, transactions };
+}
+
+/**
+ * Checks a transaction whose content has been read against its block, and that it belongs to the history of `subject`, if there is one.
+ * @type {(header: Header, given: any, inclusion: import('./inclusion.js').Inclusion, subject: object | null,
+ *   receipt: () => Promise<import('./programs.js').Receipt>) => Promise<any>}
+ */
+export async function provenInBlock(header, given, inclusion, subject, receipt) {
+  await verifyPath(header.transactions_root, given.id, inclusion);
+  const one = asExecuted(given, header);
+  const hasPlace = one.height === header.height && one.index === inclusion.index && one.time === header.time;
+  const isProven = one.transaction && hasPlace && one.outcome === inclusion.outcome;
+  if (!isProven || (subject && !concerns(one, subject) && !(await concernsByProgram(one, subject, receipt)))) {
+    throw invalid('a transaction does not match its block');
+  }
+  return { ...one, verified: true };
 }

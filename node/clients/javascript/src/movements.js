@@ -8,7 +8,7 @@ import { query, request } from './http.js';
 /**
  * `kind` is `transfer`, `fee`, `deposit`, `refund` or `payout`, and later nodes may add kinds. `from` is null for a refund, and `to` for a
  * deposit, which its entry keeps.
- * @typedef {{ kind: string, from: string | null, to: string | null, amount: bigint }} Movement
+ * @typedef {{ kind: string, from: string | null, to: string | null, amount: bigint, verified?: false }} Movement
  */
 /**
  * Each change of a balance in order, and what the sender paid for bytes and fuel. Both are the word of the node, also where `verified` is
@@ -26,10 +26,10 @@ import { query, request } from './http.js';
 export const isAmount = (number) => typeof number === 'bigint' && BigInt.asUintN(64, number) === number;
 
 /** @type {(text: unknown) => boolean} */
-const isHash = (text) => typeof text === 'string' && /^[0-9a-f]{64}$/.test(text);
+export const isHash = (text) => typeof text === 'string' && /^[0-9a-f]{64}$/.test(text);
 
 /** @type {(number: any) => boolean} */
-const isCount = (number) => Number.isSafeInteger(number) && number >= 0;
+export const isCount = (number) => Number.isSafeInteger(number) && number >= 0;
 
 /** @type {(given: any) => Movement} */
 function movementOf({ kind, from = null, to = null, amount }) {

@@ -75,7 +75,8 @@ export class Payment {
    */
   undecided(why, reason) {
     const [id, last_valid] = [this.signed?.id, this.last_valid];
-    const help = 'repeat the call with this sender within ten minutes, which takes this transaction over; or look it up with `client.transaction(id)`';
+    const by = reason === 'closed' ? '`sender(key)` of this client, and no other,' : 'this sender';
+    const help = `repeat the call with ${by} within ten minutes, which takes this transaction over; or look it up with \`client.transaction(id)\``;
     const details = { id, status: 'unknown', last_valid, ...(reason && { reason }) };
     return new TintypeError('timeout', `transaction ${id} may still be committed until height ${last_valid}: ${why}`, help, details);
   }

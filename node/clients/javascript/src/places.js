@@ -6,7 +6,7 @@ import { query, request } from './http.js';
 import { beside, placeOfName, provenRange, rangeOfPage } from './state.js';
 
 /** @typedef {import('./endpoint.js').Target} Target */
-/** @typedef {import('./client.js').Source} Source */
+/** @typedef {import('./answers.js').Source} Source */
 
 /** As in the nodes. */
 const RECORDS_DEFAULT = 100;
@@ -36,7 +36,7 @@ export async function entryByPlace(node, state, name) {
 
 /**
  * A page of a space.
- * @type {(node: Target, state: Source, space: string, page: import('./client.js').PageOptions) =>
+ * @type {(node: Target, state: Source, space: string, page: import('./answers.js').PageOptions) =>
  *   Promise<any>}
  */
 export async function recordsByPlace(node, state, space, { after, limit }) {

@@ -20,8 +20,8 @@ import { changeOf, isAmount, readMovements } from './movements.js';
  * @typedef {number | bigint | string | Date} Moment
  */
 /**
- * `change` is what it adds to the balance. `balance` is the one after it, or null if lines are missing.
- * @typedef {import('./movements.js').PlacedMovement & { change: bigint, balance: bigint | null }} StatementLine
+ * `change` is what it adds to the balance. `balance` is the one after it, or null if lines are missing. No proof covers a single line.
+ * @typedef {import('./movements.js').PlacedMovement & { change: bigint, balance: bigint | null, verified: false }} StatementLine
  */
 /**
  * @typedef {object} Statement
@@ -194,7 +194,7 @@ async function list(node, address, { since, until, top }) {
     for (const movement of page.movements) {
       const change = changeOf(movement, address);
       if (movement.height > until) listed.later += change;
-      else if (listed.lines.length < LINES_MAX) listed.lines.push({ ...movement, change, balance: null });
+      else if (listed.lines.length < LINES_MAX) listed.lines.push({ ...movement, change, balance: null, verified: false });
       else throw new TintypeError('too_large', `the statement has more than ${LINES_MAX} lines`, 'choose a shorter period, or use `tintype mirror`');
     }
     if (page.next === null) return { ...listed, lines: listed.lines.reverse() };

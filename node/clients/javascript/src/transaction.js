@@ -83,7 +83,7 @@ export async function verifyTransactions(header, ids, outcomes) {
 
 /**
  * Whether a verified block has this transaction, at this position and with this outcome.
- * @type {(one: import('./client.js').TransactionDetail, block: import('./client.js').Block) => boolean}
+ * @type {(one: import('./answers.js').TransactionDetail, block: import('./answers.js').Block) => boolean}
  */
 export const isInBlock = ({ id, index, height, time, outcome, transaction }, block) =>
   !!transaction && id === block.transactions[index] && outcome === block.outcomes[index] && height === block.height && time === block.time;

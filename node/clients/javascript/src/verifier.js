@@ -23,6 +23,14 @@ export class Verifier {
     return (await this.#startLight()).start;
   }
 
+  /** A verifier with the same root of trust that follows the chain on its own. @param {ConstructorParameters<typeof Verifier>[0]} client */
+  fork(client) {
+    const fork = new Verifier(client, this.trust);
+    fork.#light = this.#light;
+    fork.reset();
+    return fork;
+  }
+
   /** Forgets the verified headers, which a chain that went back may have lost. */
   reset() {
     this.#light = this.#light?.then(({ start }) => new LightClient(start));

@@ -1,5 +1,9 @@
 // Disturbs the requests of a test.
 
+import { once } from 'node:events';
+import { createInterface } from 'node:readline';
+import { Readable } from 'node:stream';
+
 const realFetch = globalThis.fetch;
 
 /**
@@ -27,7 +31,28 @@ export function alterAnswers(t, change) {
 }
 
 /**
- * Makes the node at `old` answer like release 0.1.7, which has no paths of transactions.
+ * Changes the events of streams, or drops those for which `change` returns null.
+ * @param {import('node:test').TestContext} t
+ * @param {(event: any, url: string) => unknown} change
+ * @param {(url: string) => string} route the URL that answers
+ */
+export function alterEvents(t, change, route = (url) => url) {
+  interceptFetch(t, async (url, options, next) => {
+    const response = await next(route(url), options);
+    if (!url.includes('/v1/events') || !response.ok) return response;
+    const lines = createInterface({ input: Readable.fromWeb(response.body).on('error', () => {}) }).on('error', () => {});
+    const changed = async function* () {
+      for await (const line of lines) {
+        const event = line.startsWith('data:') && JSON.parse(line.slice('data:'.length));
+        if (event && change(event, url) !== null) yield Buffer.from(`data: ${JSON.stringify(event)}\n\n`);
+      }
+    };
+    return new Response(ReadableStream.from(changed()));
+  });
+}
+
+/**
+ * Makes the node at `old` answer like release 0.1.7, which has no paths of transactions, and no proofs in events.
  * @param {import('node:test').TestContext} t
  * @param {string} old
  * @param {string} real the node that answers for it
@@ -37,6 +62,22 @@ export function asOldNode(t, old, real = old) {
   interceptFetch(t, async (url, options, next) => {
     if (!url.startsWith(old)) return next(url, options);
     if (url.includes('/nonces/')) return refusal('not_found', 404);
-    return /\/transactions.*proof=/.test(url) ? refusal('bad_request', 400) : next(url.replace(old, real), options);
+    return /\/(transactions|events).*proof=/.test(url) ? refusal('bad_request', 400) : next(url.replace(old, real), options);
   });
+}
+
+/**
+ * Runs a server on loopback until the test ends, and returns its port.
+ * @param {import('node:test').TestContext} t
+ * @param {import('node:net').Server} server
+ */
+export async function listen(t, server) {
+  const sockets = [];
+  server.on('connection', (socket) => sockets.push(socket.on('error', () => {})));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => {
+    for (const socket of sockets) socket.destroy();
+    server.close();
+  });
+  return server.address().port;
 }

@@ -6,7 +6,7 @@ import { parseJson } from '../src/http.js';
 import { callOf, Client, programAddress } from '../src/index.js';
 import { actionOf, isSent, roleOf } from '../src/meaning.js';
 import { example } from './example.js';
-import { alterAnswers, asOldNode } from './faults.js';
+import { alterAnswers, alterEvents, asOldNode } from './faults.js';
 import { startTestnet } from './testnet.js';
 
 let testnet, client, alice, seller, opened, shown, released;
@@ -30,10 +30,25 @@ test('results and events are proven, and a query is not', async (t) => {
   assert.deepEqual([opened.result, opened.verified], [1, true]);
   assert.deepEqual([shown.result.deadline, shown.verified], [2n ** 64n - 1n, false]);
   assert.deepEqual(released.events, [{ program: 'escrow', name: 'released', data: { id: 1, to: seller, amount: 9 } }]);
-  const { value } = await client.events({ from: opened.height, account: seller, signal: t.signal }).next();
+  const { value } = await client.events({ from: released.height, account: seller, signal: t.signal }).next();
   assert.equal(value.receipts[0].events[0].name, 'released');
   const { owner, verified } = await client.program('escrow');
   assert.deepEqual([owner, verified], [(await testnet.key('alice')).address, true]);
+});
+
+test('a program receives a verified transfer, and its payout has no proof', async (t) => {
+  const [escrow, payer] = [await programAddress('escrow'), (await testnet.key('alice')).address];
+  const firstTo = async (account) => {
+    await using payments = client.payments(account, null, { from: 1 });
+    const { kind, from, amount, id, verified } = (await payments.next()).value;
+    return [kind, from, amount, id, verified];
+  };
+  assert.deepEqual(await firstTo(escrow), ['transfer', payer, 9n, opened.id, true]);
+  assert.deepEqual(await firstTo(seller), ['payout', escrow, 9n, released.id, false]);
+  alterEvents(t, (event) => event.details.forEach((one) => delete one.movements));
+  await assert.rejects(firstTo(seller), { code: 'incomplete' });
+  alterEvents(t, (event) => event.details.forEach((one) => delete one.inclusion.receipt_page));
+  await assert.rejects(firstTo(seller), { code: 'unverified' });
 });
 
 test('a call is read back from the chain', async () => {
@@ -125,4 +140,14 @@ test('a step names its long transaction, and nobody has sent it', () => {
   const id = 'ab'.repeat(32);
   const operations = [{ kind: 'put', space: '', key: `step/${id}`, value: null, value_hex: 'ff' }];
   assert.deepEqual([actionOf(operations[0]), roleOf({ operations }), isSent({ operations })], [{ kind: 'step', id }, 'step', false]);
+});
+
+test('calls in one block share their page of receipts', async () => {
+  const open = (amount) => alice.call('escrow', 'open', { seller, deadline: 2n ** 64n - 1n }, { amount });
+  const calls = await Promise.all([1, 2, 3].map(open));
+  const results = [];
+  for await (const { receipts } of client.events({ from: calls[0].height, space: 'escrow' })) {
+    if (results.push(...receipts.map(({ result }) => result)) >= calls.length) break;
+  }
+  assert.deepEqual(results, calls.map(({ result }) => result));
 });

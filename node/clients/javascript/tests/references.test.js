@@ -1,4 +1,4 @@
-// A payment with a reference is made once, and so is one that follows a recipe of the README.
+// A payment with a reference is made once, and so is one that follows the README.
 
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
@@ -10,7 +10,7 @@ import { Client, formatAddress, Key, Sender, TintypeError } from '../src/index.j
 import { alterAnswers, interceptFetch } from './faults.js';
 import { startTestnet } from './testnet.js';
 
-const RECIPES = (await readFile(new URL('../README.md', import.meta.url), 'utf8')).match(/^async function pay.*?^}/gms);
+const [RECIPE] = (await readFile(new URL('../README.md', import.meta.url), 'utf8')).match(/async function pay.*?^}/ms);
 /** Another worker takes the first nonce, and the app dies when a node has accepted the payment. */
 const APP = `
   import { Client, Key } from '${new URL('../src/index.js', import.meta.url)}';
@@ -49,23 +49,20 @@ const kinds = async (client, { id }) => (await client.transaction(id)).actions.m
 
 test('a reference without a value is refused before anything is signed', async () => {
   const { client, key, to, sender, pay } = await prepare();
-  for (const recipe of RECIPES) await assert.rejects(new Function(`return ${recipe}`)()(sender, to, 5, undefined), { code: 'malformed' });
+  await assert.rejects(new Function(`return ${RECIPE}`)()(sender, to, 5, undefined), { code: 'malformed' });
   await assert.rejects(pay({ reference: null }), { code: 'malformed', message: /^reference is null/ });
   await assert.rejects(sender.call('a', 'b', null, { reference: undefined }), { code: 'malformed' });
   assert.equal((await client.account(key.address)).nonce, 0);
 });
 
-test('the recipes pay once', async () => {
-  for (const [at, testnet] of [current, old].entries()) {
-    const { client, key, to, sender } = await prepare(testnet);
-    await sender.send({ kind: 'create_space', space: 'payments', writers: [] });
-    for (const fate of ['killed', 'lives', 'lives']) {
-      const words = ['--input-type=module', '-e', RECIPES[at] + APP, testnet.urls[0], key.seed, formatAddress(to), fate];
-      const [code, signal] = await once(spawn(process.execPath, words, { stdio: 'inherit' }), 'exit');
-      assert.equal(signal ?? code, fate === 'killed' ? 'SIGKILL' : 0);
-    }
-    assert.equal((await client.account(to)).balance, 1000n);
+test('the README pays once, although the app is killed', async () => {
+  const { client, key, to } = await prepare();
+  for (const fate of ['killed', 'lives', 'lives']) {
+    const words = ['--input-type=module', '-e', RECIPE + APP, current.urls[0], key.seed, formatAddress(to), fate];
+    const [code, signal] = await once(spawn(process.execPath, words, { stdio: 'inherit' }), 'exit');
+    assert.equal(signal ?? code, fate === 'killed' ? 'SIGKILL' : 0);
   }
+  assert.equal((await client.account(to)).balance, 1000n);
 });
 
 test('a repeat is free, and other operations are refused', async () => {
@@ -88,9 +85,10 @@ test('a repeat is free, and other operations are refused', async () => {
 test('texts, references and the unit come from what is proven', async (t) => {
   const { client, key, pay } = await prepare();
   const { id, height } = await pay();
-  alterAnswers(t, (answer) => Object.assign(answer, { memo: 'lie', reference: 'lie', value: '', value_hex: '', written_at: 1 }));
+  alterAnswers(t, (answer) => Object.assign(answer, { memo: 'lie', reference: 'lie', repeated: true, first: { id, height }, value: '', value_hex: '', written_at: 1 }));
   const [found, applied] = [await client.transaction(id), await client.reference(key.address, reference)];
   assert.deepEqual([found.memo, found.reference, applied.id, applied.height, applied.paid], [memo, reference, id, height, 5n]);
+  assert.deepEqual([found.repeated, found.first], [undefined, undefined]);
   assert.deepEqual(await client.unit(), { symbol: 'EUR', decimals: 2, verified: true });
 });
 

@@ -50,10 +50,11 @@ test('a transaction has its movements in every answer', async (t) => {
   ]);
   const others = [(await client.history({ account: erin })).transactions[0], (await client.block(deleted.height, { details: true })).transactions_detail[deleted.index]];
   for await (const { details } of client.events({ account: erin, from: deleted.height })) {
-    others.push(details[0]);
+    assert.deepEqual([details[0].movements, details[0].fee], [movements.map((one) => ({ ...one, verified: false })), fee]);
     break;
   }
   for (const one of others) assert.deepEqual([one.movements, one.fee], [movements, fee]);
+  assert.deepEqual(new Set((await client.statement(erin)).lines.map(({ verified }) => verified)), new Set([false]));
   alterAnswers(t, (answer) => delete answer.movements && delete answer.fee);
   const unknown = await client.transaction(deleted.id);
   assert.deepEqual([unknown.movements, unknown.fee], [null, null]);

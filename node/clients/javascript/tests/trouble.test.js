@@ -246,24 +246,24 @@ test('after the chain went back, followers fail, and readers and senders go on',
 });
 
 test('a follower waits for a node that is behind, and remembers the blocks that its filter skipped', async (t) => {
-  const status = (height, block_time) => ({ chain_id: 'c', height, block_hash: `h${height}`, block_time });
-  const light = (block, time) => ({ header: { chain: 'c', time }, certificate: { block } });
+  const hash = 'ab'.repeat(32);
+  const status = (height, block_time) => ({ chain_id: 'c', height, block_hash: hash, block_time });
+  const quiet = { event: 'block', height: 100, hash, time: 100, transactions: 0, transaction_ids: [], details: [] };
   const script = [
     ['/v1/status', status(10, 10)],
-    ['/v1/events?from=11&space=s', 'id: 100\n\n'],
-    ['/v1/light/100', light('h100', 100)],
+    ['/v1/events?from=11&space=s', `data: ${JSON.stringify(quiet)}\n\n`],
     ['/v1/status', status(90, 90)],
     ['/v1/status', status(100, 100)],
     ['/v1/events?from=101&space=s', ''],
     ['/v1/status', status(120, 500)],
-    ['/v1/light/100', light('another', 480)],
+    ['/v1/light/100', { header: { chain: 'c', time: 480 }, certificate: { block: 'another' } }],
   ];
   const asked = [];
   interceptFetch(t, async (url) => {
     const [, answer] = script[asked.push(new URL(url).href.replace('http://localhost', '')) - 1];
     return typeof answer === 'string' ? new Response(answer) : Response.json(answer);
   });
-  const { code, details } = await new Client('localhost').events({ from: 11, space: 's' }).next().catch((thrown) => thrown);
+  const { code, details } = await Array.fromAsync(new Client('localhost').events({ from: 11, space: 's' })).catch((thrown) => thrown);
   assert.deepEqual([code, details.seen_height, details.height], ['chain_went_back', 100, 120]);
   assert.deepEqual(asked, script.map(([path]) => path));
 });

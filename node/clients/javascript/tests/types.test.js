@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -33,6 +33,18 @@ test('the types are correct and current', () => {
   } finally {
     rmSync(made, { recursive: true });
   }
+});
+
+test('a settlement service compiles under strict rules, without assertions or casts', (t) => {
+  const app = mkdtempSync(join(tmpdir(), 'tintype-service-'));
+  t.after(() => rmSync(app, { recursive: true }));
+  const service = readFileSync(join(root, 'tests/types/service.mts'), 'utf8');
+  assert.doesNotMatch(service, /\bas\b|\bany\b|[\w)\]]!/);
+  writeFileSync(join(app, 'service.mts'), service);
+  mkdirSync(join(app, 'node_modules'));
+  symlinkSync(root, join(app, 'node_modules/tintype'));
+  const options = ['--noEmit', '--strict', '--noUncheckedIndexedAccess', '--module', 'nodenext', '--target', 'es2024'];
+  execFileSync(process.execPath, [compiler(), ...options, 'service.mts'], { cwd: app, stdio: 'inherit' });
 });
 
 // With `@type` on a method, TypeScript declares such a parameter by its default, and so accepts any option.

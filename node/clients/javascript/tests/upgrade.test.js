@@ -31,7 +31,7 @@ test('one client, sender and stream cross the switch', async (t) => {
 
   const [last, first] = [await client.block(height - 1), await client.block(height, { details: true })];
   assert.deepEqual([last.protocol_version, last.verified, first.protocol_version, first.verified], [5, true, 6, true]);
-  assert.deepEqual(blocks[height - before.height].details, first.transactions_detail);
+  assert.deepEqual(blocks[height - before.height].details, first.transactions_detail.map((one) => ({ ...one, verified: true })));
   const approvals = first.transactions_detail.slice(0, 3);
   assert.equal(new Set(approvals.map(({ sender }) => sender)).size, 3);
   for (const { id, sender, nonce, outcome, operations } of approvals) {

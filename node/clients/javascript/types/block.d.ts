@@ -6,7 +6,7 @@ export declare function requestDetailedBlock(node: import("./endpoint.js").Targe
 /**
  * `name` and `details` say what was requested. Without a `header`, nothing is verified.
  * @type {(answer: any, header: import('./light.js').Header | null, name: number | string, details?: boolean) =>
- *   Promise<import('./client.js').Block>}
+ *   Promise<import('./answers.js').Block>}
  */
 export declare function checkedBlock(answer: any, header: {
     protocol_version: number;
@@ -22,4 +22,4 @@ export declare function checkedBlock(answer: any, header: {
     state_root: string;
     validators: string;
     next_validators: string;
-} | null, name: string | number, details: boolean | undefined): Promise<import("./client.js").Block>;
+} | null, name: string | number, details: boolean | undefined): Promise<import("./answers.js").Block>;

@@ -2,99 +2,14 @@ import { Endpoint } from './endpoint.js';
 import { FOR_SENDERS } from './evidence.js';
 import { readRange } from './key-range.js';
 import { Sender } from './sender.js';
-export type Target = import('./endpoint.js').Target;
-export type CheckedNode = import('./entries.js').CheckedNode;
-export type Duration = import('./age.js').Duration;
-export type Source = {
-    height: number;
-    state_root: string;
-    time: number | null;
-    verified: boolean;
-};
-export type Account = {
-    address: string;
-    name: string | null;
-    balance: bigint;
-    nonce: number;
-    entries: number;
-    deposit: number;
-};
-export type Space = {
-    space: string;
-    owner: string;
-    writers: string[];
-    changes: number;
-    deposit: number;
-    records: number;
-};
-export type SpaceRecord = {
-    space: string;
-    key: string;
-    key_hex: string;
-    value: string | null;
-    value_hex: string;
-    version: number;
-    writer: string;
-    written_at: number;
-    deposit: number;
-};
-export type Content = {
-    sender: string;
-    nonce: number;
-    operations: import('./transaction.js').Operation[];
-    transaction: string;
-} & Partial<import('./meaning.js').Facts>;
-export type TransactionDetail = Content & MovementFacts & {
-    id: string;
-    height: number;
-    index: number;
-    time: number;
-    outcome: string;
-};
-export type Block = {
-    height: number;
-    hash: string;
-    parent: string;
-    time: number;
-    proposer: string;
-    state_root: string;
-    transactions: string[];
-    outcomes: string[];
-    transactions_detail?: TransactionDetail[];
-    sent_transactions?: number;
-    protocol_version: number;
-    verified: boolean;
-};
-export type TransactionStatus = Partial<Content> & MovementFacts & {
-    id: string;
-    status: 'committed' | 'failed' | 'pending' | 'unknown';
-    code: string | null;
-    message: string;
-    help?: string;
-    failed_operation?: number | null;
-    height: number | null;
-    index: number | null;
-    last_valid?: number;
-    verified: boolean;
-};
-export type Fresh = {
-    minHeight?: number;
-    maxAge?: Duration;
-};
-export type AtHeight = {
-    height?: number;
-    minHeight?: number;
-    maxAge?: Duration;
-};
-export type PageOptions = AtHeight & {
-    after?: string | null;
-    limit?: number;
-};
-export type Receipt = import('./programs.js').Receipt;
-export type Movement = import('./movements.js').Movement;
-export type MovementFacts = Partial<import('./movements.js').MovementFacts>;
-export type Statement = import('./statement.js').Statement;
-export type StatementLine = import('./statement.js').StatementLine;
+import type { Account, AtHeight, Block, ClientOptions, Fresh, PageOptions, Source, Space, SpaceRecord, TransactionStatus } from './answers.js';
+import type { BlockEvent, DetailedBlockEvent, NodeEvent } from './block-event.js';
+import type { Stream } from './closing.js';
+import type { EventOptions } from './events.js';
+import type { Payment, PaymentOptions } from './incoming.js';
+import type { After } from './position.js';
+import type { Receipt } from './programs.js';
+import type { Statement } from './statement.js';
 /** Reads one chain. If a node does not answer, lacks the data, or answers wrongly, the next one is asked. */
 export declare class Client {
     #private;
@@ -102,20 +17,12 @@ export declare class Client {
     /**
      * @param {string | URL | (string | URL)[]} [nodes] URLs of nodes. By default the one that the
      *   page comes from. A `USER:PASSWORD@` in one is for its proxy
-     * @param {Fresh & { trust?: string, unverified?: boolean, spaceFollowers?: (string | URL)[],
-     *   token?: import('./endpoint.js').Tokens | null, allowHttp?: boolean }} [options] `trust` is the text of the genesis
-     *   file, or a block as `HEIGHT:HASH`. Answers are verified from there on. Without it, reads fail unless
-     *   `unverified` is true. `token` is that of the only node, or an object with one for each URL.
-     *   A token or a password for an `http://` URL of another host needs `allowHttp`.
-     *   `spaceFollowers` are those of `nodes` that follow only some spaces. They are as old as their snapshots, so `maxAge` does not apply
+     * @param {ClientOptions} [options]
      */
-    constructor(nodes?: string | URL | (string | URL)[], options?: Fresh & {
-        trust?: string;
-        unverified?: boolean;
-        spaceFollowers?: (string | URL)[];
-        token?: import('./endpoint.js').Tokens | null;
-        allowHttp?: boolean;
-    });
+    constructor(nodes?: string | URL | (string | URL)[], options?: ClientOptions);
+    /** Ends all reads with the error `closed`, and closes all senders and streams. */
+    close(): void;
+    [Symbol.asyncDispose](): Promise<void>;
     /** One of `nodes` with its token and password. A URL that was added later has none. @type {(url: string) => Endpoint} */
     endpoint(url: string): Endpoint;
     /**
@@ -125,8 +32,8 @@ export declare class Client {
      * @param {(node: string) => Promise<T>} attempt
      */
     ask<T>(attempt: (node: string) => Promise<T>): Promise<T>;
-    /** Later reads answer from this block or a newer one. Senders call this. @type {(block: import('./position.js').Position) => void} */
-    noteWrite(block: import("./position.js").Position): void;
+    /** Later reads answer from this block or a newer one. Senders call this. @type {(block: import('./position.js').SeenBlock) => void} */
+    noteWrite(block: import("./position.js").SeenBlock): void;
     /** Requests a path of the API. Nothing is verified. @type {(path: string) => Promise<any>} */
     get(path: string): Promise<any>;
     /**
@@ -260,8 +167,7 @@ export declare class Client {
      * @param {{ account: string } | { space: string, key?: string | Uint8Array }} of
      * @param {Fresh & { before?: string | null, limit?: number, verify?: boolean, past?: boolean, failed?: boolean,
      *   allowIncomplete?: boolean }} [page]
-     * @returns {Promise<{ transactions: (TransactionDetail & { verified: boolean })[], next: string | null, from_height: number,
-     *   to_height: number, complete: boolean, missing: import('./history.js').Heights[] }>}
+     * @returns {Promise<import('./history.js').HistoryPage>}
      */
     history(of: {
         account: string;
@@ -275,16 +181,7 @@ export declare class Client {
         past?: boolean;
         failed?: boolean;
         allowIncomplete?: boolean;
-    }): Promise<{
-        transactions: (TransactionDetail & {
-            verified: boolean;
-        })[];
-        next: string | null;
-        from_height: number;
-        to_height: number;
-        complete: boolean;
-        missing: import('./history.js').Heights[];
-    }>;
+    }): Promise<import('./history.js').HistoryPage>;
     /**
      * The balance of an account before and after a period, and each change. Both ends are included; by default they are the first and the
      * latest block. If a node lacks a part, the others are asked. If none has all of it, the error is `incomplete`, unless
@@ -306,9 +203,84 @@ export declare class Client {
      * @returns {Promise<string>}
      */
     saveProof(of: import('./save-proof.js').ProofSubject, at?: AtHeight): Promise<string>;
-    /** Follows the events of the chain. @param {import('./events.js').EventOptions} [options] */
-    events(options?: import('./events.js').EventOptions): AsyncGenerator<import("./events.js").BlockEvent | import("./events.js").NodeEvent, void, any>;
-    /** The sender of a key and its account, always the same one. @type {(key: import('./keys.js').Key) => Sender} */
+    /**
+     * @overload
+     * @param {EventOptions & ({ account: string } | { space: string })} options
+     * @returns {Stream<DetailedBlockEvent>}
+     */
+    /**
+     * @overload
+     * @param {EventOptions & { details: true }} options
+     * @returns {Stream<DetailedBlockEvent | NodeEvent>}
+     */
+    /**
+     * @overload
+     * @param {EventOptions} [options]
+     * @returns {Stream<BlockEvent | NodeEvent>}
+     */
+    /**
+     * Follows the events of the chain.
+     * @param {EventOptions} [options]
+     * @returns {Stream<BlockEvent | NodeEvent>}
+     */
+    events(options: EventOptions & ({
+        account: string;
+    } | {
+        space: string;
+    })): Stream<DetailedBlockEvent>;
+    /**
+     * @overload
+     * @param {EventOptions & ({ account: string } | { space: string })} options
+     * @returns {Stream<DetailedBlockEvent>}
+     */
+    /**
+     * @overload
+     * @param {EventOptions & { details: true }} options
+     * @returns {Stream<DetailedBlockEvent | NodeEvent>}
+     */
+    /**
+     * @overload
+     * @param {EventOptions} [options]
+     * @returns {Stream<BlockEvent | NodeEvent>}
+     */
+    /**
+     * Follows the events of the chain.
+     * @param {EventOptions} [options]
+     * @returns {Stream<BlockEvent | NodeEvent>}
+     */
+    events(options: EventOptions & {
+        details: true;
+    }): Stream<DetailedBlockEvent | NodeEvent>;
+    /**
+     * @overload
+     * @param {EventOptions & ({ account: string } | { space: string })} options
+     * @returns {Stream<DetailedBlockEvent>}
+     */
+    /**
+     * @overload
+     * @param {EventOptions & { details: true }} options
+     * @returns {Stream<DetailedBlockEvent | NodeEvent>}
+     */
+    /**
+     * @overload
+     * @param {EventOptions} [options]
+     * @returns {Stream<BlockEvent | NodeEvent>}
+     */
+    /**
+     * Follows the events of the chain.
+     * @param {EventOptions} [options]
+     * @returns {Stream<BlockEvent | NodeEvent>}
+     */
+    events(options?: EventOptions): Stream<BlockEvent | NodeEvent>;
+    /**
+     * Follows the payments to an account, each once and in order. `after` is the last saved position. Without one, or with null, the
+     * stream begins at `options.from`, or else now. A node could omit a payment, which a `statement` would show.
+     * @param {string} account
+     * @param {[] | [after: After | null, options?: PaymentOptions]} start
+     * @returns {Stream<Payment>}
+     */
+    payments(account: string, ...start: [] | [after: After | null, options?: PaymentOptions]): Stream<Payment>;
+    /** The sender of a key and its account: the same one, until it is closed. @type {(key: import('./keys.js').Key) => Sender} */
     sender(key: import("./keys.js").Key): Sender;
     /** The id of the chain: that of the trusted genesis or block, or else the one that a node names. @type {() => Promise<string>} */
     chain(): Promise<string>;

@@ -8,8 +8,13 @@ export declare class Endpoint {
     /**
      * @param {string} url
      * @param {Record<string, string>} [headers]
+     * @param {import('./closing.js').Lifetime} [lifetime]
      */
-    constructor(url: string, headers?: Record<string, string>);
+    constructor(url: string, headers?: Record<string, string>, lifetime?: import('./closing.js').Lifetime);
+    /** Ends the requests to this node. */
+    get signal(): AbortSignal | undefined;
+    /** The same node, for requests with another lifetime. @type {(lifetime: import('./closing.js').Lifetime) => Endpoint} */
+    during(lifetime: import("./closing.js").Lifetime): Endpoint;
     /** A method, so that no logger prints them. */
     headers(): {
         [x: string]: string;

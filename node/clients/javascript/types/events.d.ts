@@ -1,20 +1,25 @@
-export type Target = import('./endpoint.js').Target;
+import { connect } from './event-source.js';
+import type { BlockEvent, NodeEvent } from './block-event.js';
+import type { Client } from './client.js';
+import type { Endpoint } from './endpoint.js';
+import type { After, SeenBlock } from './position.js';
+import type { Reads } from './reads.js';
 export type EventOptions = {
     /**
      * the height of the first block. By default the one after the newest block
      */
     from?: number;
     /**
-     * the last block of an earlier stream. This one
-     * continues after it, and fails if the chain does not have it any more
+     * the last `position` of an earlier stream. This one continues after it, and fails if the chain does not
+     * have its block any more
      */
-    after?: Position;
+    after?: After | null;
     /**
-     * only blocks with transactions that concern this account
+     * only transactions that concern this account
      */
     account?: string;
     /**
-     * only blocks with changes in this space
+     * only transactions with changes in this space
      */
     space?: string;
     /**
@@ -30,35 +35,49 @@ export type EventOptions = {
      */
     failed?: boolean;
     /**
+     * how old the newest block may be, for a stream that begins now
+     */
+    maxAge?: import('./age.js').Duration;
+    /**
      * ends the stream
      */
     signal?: AbortSignal;
 };
-export type BlockEvent = {
-    event: 'block';
-    height: number;
-    round: number;
-    hash: string;
-    state_root: string;
-    proposer: string;
-    time: number;
-    transactions: number;
-    reports: number;
-    sent_transactions?: number;
-    transaction_ids: string[];
-    details?: import('./client.js').TransactionDetail[];
-    receipts?: import('./programs.js').Receipt[];
-};
-export type NodeEvent = {
-    event: 'snapshot' | 'sync' | 'alarm' | 'lagged';
-    [field: string]: any;
-};
-export type Position = import('./position.js').Position;
+export type Connection = {
+    node: Endpoint;
+    head: SeenBlock;
+    hasProofs: boolean;
+} & Awaited<ReturnType<typeof connect>>;
+/** @import { Asked, BlockEvent, NodeEvent } from './block-event.js' */
+/** @import { Client } from './client.js' */
+/** @import { Endpoint } from './endpoint.js' */
+/** @import { After, SeenBlock } from './position.js' */
+/** @import { Reads } from './reads.js' */
 /**
- * Each block comes once, in order, and none is left out. The stream ends with `signal`, or with an error if no node has the blocks any
- * more or accepts its token, or if the chain went back.
- * @param {import('./client.js').Client} client
- * @param {EventOptions} [options]
- * @returns {AsyncGenerator<BlockEvent | NodeEvent, void>}
+ * @typedef {object} EventOptions
+ * @property {number} [from] the height of the first block. By default the one after the newest block
+ * @property {After | null} [after] the last `position` of an earlier stream. This one continues after it, and fails if the chain does not
+ *   have its block any more
+ * @property {string} [account] only transactions that concern this account
+ * @property {string} [space] only transactions with changes in this space
+ * @property {string | Uint8Array} [key] with `space`: only records whose keys begin with this
+ * @property {boolean} [details] includes the `details` of the transactions, as with a filter
+ * @property {boolean} [failed] with `space`: also the failed calls of its program
+ * @property {import('./age.js').Duration} [maxAge] how old the newest block may be, for a stream that begins now
+ * @property {AbortSignal} [signal] ends the stream
  */
-export declare function follow(client: import('./client.js').Client, options?: EventOptions): AsyncGenerator<BlockEvent | NodeEvent, void>;
+/** @typedef {{ node: Endpoint, head: SeenBlock, hasProofs: boolean } & Awaited<ReturnType<typeof connect>>} Connection */
+/** The option of a caller that has seen nothing before `from`, so that blocks which a restore has undone there do not matter. */
+export declare const SEEN_NOTHING: unique symbol;
+/**
+ * Yields what `derive` makes of each event. Each block comes once and in order. The stream ends with `signal`, or with an error if the
+ * chain went back, or if all nodes have failed for good. An error of `derive` is one of the node.
+ * @template T
+ * @param {Client} client
+ * @param {Reads} reads
+ * @param {EventOptions} options
+ * @param {AbortSignal} signal
+ * @param {(event: BlockEvent | NodeEvent) => Promise<T>} derive
+ * @returns {AsyncGenerator<T, void>}
+ */
+export declare function follow<T>(client: Client, reads: Reads, options: EventOptions, signal: AbortSignal, derive: (event: BlockEvent | NodeEvent) => Promise<T>): AsyncGenerator<T, void>;

@@ -4,14 +4,17 @@ export type SenderAccess = {
     reader: import('./client.js').Client;
     checked: (url: string) => import('./entries.js').CheckedNode;
     isTrusted: boolean;
+    demand: import('./closing.js').Demand;
+    closing: AbortSignal;
 };
 /** @typedef {import('./inclusion.js').Included} Included */
 /** @typedef {import('./payment.js').Payment} Payment */
 /**
  * What a client gives its senders. `reader` is a client with the same nodes that always verifies, if
  * need be against a node's genesis, and has no limit on the age of blocks. `isTrusted` says whether
- * the caller has supplied the root of trust.
- * @typedef {{ reader: import('./client.js').Client, checked: (url: string) => import('./entries.js').CheckedNode, isTrusted: boolean }} SenderAccess
+ * the caller has supplied the root of trust. The reader's requests last as long as `demand`. `closing` is aborted when the client is closed.
+ * @typedef {{ reader: import('./client.js').Client, checked: (url: string) => import('./entries.js').CheckedNode, isTrusted: boolean,
+ *   demand: import('./closing.js').Demand, closing: AbortSignal }} SenderAccess
  */
 /** The method of a client that returns its `SenderAccess`. */
 export declare const FOR_SENDERS: unique symbol;
@@ -30,7 +33,7 @@ export declare class Evidence {
      */
     constructor(access: SenderAccess, address: string);
     /** The client reads its own writes, so the nonce is after those of all settled transactions. */
-    account(): Promise<import("./client.js").Account & import("./client.js").Source & {
+    account(): Promise<import("./answers.js").Account & import("./answers.js").Source & {
         next_nonce: number;
     }>;
     /**
@@ -53,6 +56,8 @@ export declare class Evidence {
     fateOf(payment: import("./payment.js").Payment): Promise<"applied" | "dead" | "unknown" | "unused">;
     /** The receipt of a committed transaction. A node without paths proves it with the list of the block. @param {string} id */
     receipt(id: string): Promise<{
+        height: number;
+        verified: boolean;
         id: string;
         fuel: number;
         fee: number;
@@ -68,8 +73,6 @@ export declare class Evidence {
             kind: string;
             message: string;
         } | null;
-        height: number;
-        verified: boolean;
     } | (import("./programs.js").Receipt & {
         height: number;
         verified: boolean;

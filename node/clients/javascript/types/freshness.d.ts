@@ -1,5 +1,5 @@
-export type Target = import('./endpoint.js').Target;
-export type Position = import('./position.js').Position;
+export type Endpoint = import('./endpoint.js').Endpoint;
+export type SeenBlock = import('./position.js').SeenBlock;
 export type Wanted = {
     minHeight?: number | null;
     heightOf: (answer: any) => number | null;
@@ -10,30 +10,33 @@ export declare const ABSENT: RegExp;
 export declare class Freshness {
     #private;
     client: Pick<import("./client.js").Client, "ask" | "endpoint" | "nodes">;
-    confirm: (node: Target, head: Position, written: Position) => Promise<boolean>;
-    /** The newest block with a transaction of this client. @type {Position | undefined} */
-    written: Position | undefined;
+    confirm: (node: Endpoint, head: SeenBlock, written: SeenBlock) => Promise<boolean>;
+    /** The newest block with a transaction of this client. @type {SeenBlock | undefined} */
+    written: SeenBlock | undefined;
     /**
      * @param {Pick<import('./client.js').Client, 'ask' | 'nodes' | 'endpoint'>} client
-     * @param {(node: Target, head: Position, written: Position) => Promise<boolean>} confirm whether
+     * @param {(node: Endpoint, head: SeenBlock, written: SeenBlock) => Promise<boolean>} confirm whether
      *   to believe that the chain went back
      */
-    constructor(client: Pick<import('./client.js').Client, 'ask' | 'nodes' | 'endpoint'>, confirm: (node: Target, head: Position, written: Position) => Promise<boolean>);
-    /** @type {(block: Position) => void} */
-    wrote(block: import("./position.js").Position): void;
+    constructor(client: Pick<import('./client.js').Client, 'ask' | 'nodes' | 'endpoint'>, confirm: (node: Endpoint, head: SeenBlock, written: SeenBlock) => Promise<boolean>);
+    /** @type {(block: SeenBlock) => void} */
+    wrote(block: import("./position.js").SeenBlock): void;
     /**
-     * Like `ask` of the client, but only a node that is new enough counts.
-     * @type {<T>(wanted: Wanted, attempt: (node: Target) => Promise<T>) => Promise<T>}
+     * Like `ask` of a client with the same nodes, but only a node that is new enough counts.
+     * @template T
+     * @param {Freshness['client']} client
+     * @param {Wanted} wanted
+     * @param {(node: Endpoint) => Promise<T>} attempt
+     * @returns {Promise<T>}
      */
-    ask(wanted: Wanted, attempt: (node: Target) => Promise<T>): Promise<T>;
+    ask<T>(client: Freshness['client'], wanted: Wanted, attempt: (node: Endpoint) => Promise<T>): Promise<T>;
     /**
      * Waits for this node to reach `wanted.minHeight`, and asks no other.
-     * @type {<T>(node: Target, wanted: Wanted, attempt: (node: Target) => Promise<T>) => Promise<T>}
+     * @template T
+     * @param {Endpoint} node
+     * @param {Wanted} wanted
+     * @param {(node: Endpoint) => Promise<T>} attempt
+     * @returns {Promise<T>}
      */
-    askOne(node: import("./endpoint.js").Target, wanted: Wanted, attempt: (node: Target) => Promise<T>): Promise<T>;
-    /**
-     * @type {<T>(node: Target, written: Position | undefined, wanted: Wanted, attempt: (node: Target)
-     *   => Promise<T>) => Promise<T>}
-     */
-    read(node: import("./endpoint.js").Target, written: import("./position.js").Position | undefined, wanted: Wanted, attempt: (node: Target) => Promise<T>): Promise<T>;
+    askOne<T>(node: Endpoint, wanted: Wanted, attempt: (node: Endpoint) => Promise<T>): Promise<T>;
 }

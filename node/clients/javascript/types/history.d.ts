@@ -5,7 +5,7 @@ export type Heights = {
     to: number;
 };
 export type HistoryPage = {
-    transactions: (import('./client.js').TransactionDetail & {
+    transactions: (import('./answers.js').TransactionDetail & {
         verified: boolean;
     })[];
     next: string | null;
@@ -19,7 +19,7 @@ export type HistoryPage = {
 /**
  * `missing` are the blocks that no node has searched, also for the following pages. `complete`
  * says that there are none.
- * @typedef {{ transactions: (import('./client.js').TransactionDetail & { verified: boolean })[], next: string | null,
+ * @typedef {{ transactions: (import('./answers.js').TransactionDetail & { verified: boolean })[], next: string | null,
  *   from_height: number, to_height: number, complete: boolean, missing: Heights[] }} HistoryPage
  */
 /** As in the nodes: the transactions on a page by default. */

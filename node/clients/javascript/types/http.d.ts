@@ -32,7 +32,7 @@ export declare function exchange(node: import("./endpoint.js").Target, path: str
  * the time limit.
  * @type {(node: Target, path: string, body?: unknown, signal?: AbortSignal) => Promise<any>}
  */
-export declare const request: (node: Target, path: string, body?: unknown, signal?: AbortSignal) => Promise<any>;
+export declare function request(node: import("./endpoint.js").Target, path: string, body: unknown, signal: AbortSignal | undefined): Promise<any>;
 /** The query string with the options that are given. @type {(options: Record<string, any>) => string} */
 export declare function query(options: Record<string, any>): string;
 /** Writes a name as a part of a path or query, also if it is no text. @type {(name: string | Uint8Array) => string} */

@@ -1,4 +1,4 @@
-export type RangeOptions = import('./client.js').AtHeight & {
+export type RangeOptions = import('./answers.js').AtHeight & {
     prefix?: string | Uint8Array;
     fromKey?: string | Uint8Array;
     toKey?: string | Uint8Array;
@@ -7,7 +7,7 @@ export type RangeOptions = import('./client.js').AtHeight & {
 };
 /**
  * `fromKey` and `toKey` belong to the range.
- * @typedef {import('./client.js').AtHeight & { prefix?: string | Uint8Array, fromKey?: string | Uint8Array, toKey?: string | Uint8Array,
+ * @typedef {import('./answers.js').AtHeight & { prefix?: string | Uint8Array, fromKey?: string | Uint8Array, toKey?: string | Uint8Array,
  *   reverse?: boolean, limit?: number }} RangeOptions
  */
 /** @type {(options: RangeOptions) => string} */
@@ -15,10 +15,10 @@ export declare function rangeQuery(options: RangeOptions): string;
 /**
  * Checks the order of an answer, and with a `root` its proofs.
  * @type {(answer: any, root: string | undefined, space: string, options: RangeOptions) => Promise<{
- *   records: import('./client.js').SpaceRecord[], next: Uint8Array | null, complete: boolean }>}
+ *   records: import('./answers.js').SpaceRecord[], next: Uint8Array | null, complete: boolean }>}
  */
 export declare function readRange({ records: listed, next_hex }: any, root: string | undefined, space: string, { prefix, fromKey: from, toKey: to, reverse }: RangeOptions): Promise<{
-    records: import('./client.js').SpaceRecord[];
+    records: import('./answers.js').SpaceRecord[];
     next: Uint8Array | null;
     complete: boolean;
 }>;

@@ -18,3 +18,23 @@ export declare function lookUpReceipt(from: import("./entries.js").CheckedNode, 
  * @type {(from: CheckedNode, page: any, subject: object, start: number) => Promise<any>}
  */
 export declare function checkedHistory(from: import("./entries.js").CheckedNode, { headers, ...page }: any, subject: object, start: number): Promise<any>;
+/**
+ * Checks a transaction whose content has been read against its block, and that it belongs to the history of `subject`, if there is one.
+ * @type {(header: Header, given: any, inclusion: import('./inclusion.js').Inclusion, subject: object | null,
+ *   receipt: () => Promise<import('./programs.js').Receipt>) => Promise<any>}
+ */
+export declare function provenInBlock(header: {
+    protocol_version: number;
+    chain: string;
+    height: number;
+    round: number;
+    parent: string;
+    parent_certificate: string;
+    time: number;
+    proposer: string;
+    transaction_ids: string;
+    transactions_root: string;
+    state_root: string;
+    validators: string;
+    next_validators: string;
+}, given: any, inclusion: import("./inclusion.js").Inclusion, subject: object | null, receipt: () => Promise<import('./programs.js').Receipt>): Promise<any>;

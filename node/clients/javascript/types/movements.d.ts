@@ -4,6 +4,7 @@ export type Movement = {
     from: string | null;
     to: string | null;
     amount: bigint;
+    verified?: false;
 };
 export type MovementFacts = {
     movements: Movement[] | null;
@@ -28,7 +29,7 @@ export type MovementsPage = {
 /**
  * `kind` is `transfer`, `fee`, `deposit`, `refund` or `payout`, and later nodes may add kinds. `from` is null for a refund, and `to` for a
  * deposit, which its entry keeps.
- * @typedef {{ kind: string, from: string | null, to: string | null, amount: bigint }} Movement
+ * @typedef {{ kind: string, from: string | null, to: string | null, amount: bigint, verified?: false }} Movement
  */
 /**
  * Each change of a balance in order, and what the sender paid for bytes and fuel. Both are the word of the node, also where `verified` is
@@ -43,6 +44,10 @@ export type MovementsPage = {
  */
 /** @type {(number: unknown) => boolean} */
 export declare const isAmount: (number: unknown) => boolean;
+/** @type {(text: unknown) => boolean} */
+export declare const isHash: (text: unknown) => boolean;
+/** @type {(number: any) => boolean} */
+export declare const isCount: (number: any) => boolean;
 /** Gives a node's description of a transaction both fields, with exact amounts. @type {(one: any) => any} */
 export declare const withMovements: (one: any) => any;
 /** What a movement adds to the balance of an account. @type {(movement: Movement, address: string) => bigint} */

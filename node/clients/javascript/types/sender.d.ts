@@ -1,9 +1,7 @@
-import { TintypeError } from './error.js';
-import { Payment } from './payment.js';
 export type CommittedOnce = import('./once.js').CommittedOnce;
-export type Included = import('./inclusion.js').Included;
 export type PlainSendOptions = {
     timeout_ms?: number | string;
+    signal?: AbortSignal;
     memo?: string | null;
     again?: boolean;
     newAddress?: boolean;
@@ -11,7 +9,6 @@ export type PlainSendOptions = {
 export type SendOptions = PlainSendOptions & {
     reference?: string | null;
 };
-export type Operation = import('./formats.js').Operation;
 export type GivenOperation = import('./formats.js').GivenOperation;
 export type Committed = {
     id: string;
@@ -21,12 +18,12 @@ export type Committed = {
     verified: boolean;
     repeated: boolean;
 };
-export type Call = import('./payment.js').Call;
-export type Failed = {
-    payment: Payment;
-    caller: Call;
-    error: TintypeError;
+export type CallResult = import('./programs.js').Receipt & {
+    height: number;
+    verified: boolean;
+    repeated?: boolean;
 };
+export type Call = import('./payment.js').Call;
 /**
  * `send` sends a transaction, and waits until it is in a block. Either all of its operations are applied, or none. Calls need not wait for each
  * other, and take effect in their order.
@@ -37,14 +34,22 @@ export type Failed = {
  *
  * The chain applies a `reference` once for the account, also across processes. After any error or crash, send it again: a repeat returns
  * the first result. With other operations, the error is `reference_used`.
+ *
+ * `close()`, `await using` and a `signal` end a call like a timeout, with `details.reason` set to `closed`.
  */
 export declare class Sender {
     #private;
     /**
      * @param {import('./client.js').Client} client
      * @param {import('./keys.js').Key} key
+     * @param {Sender} [earlier] a closed sender of this client and key, whose undecided payments this one remembers
      */
-    constructor(client: import('./client.js').Client, key: import('./keys.js').Key);
+    constructor(client: import('./client.js').Client, key: import('./keys.js').Key, earlier?: Sender);
+    /** Whether this sender or its client is closed. */
+    get closed(): boolean;
+    /** Ends the calls that wait, and refuses further ones. To repeat one of them, get a new sender from `client.sender(key)`. */
+    close(): void;
+    [Symbol.asyncDispose](): Promise<void>;
     send(operations: GivenOperation | GivenOperation[], options: PlainSendOptions & {
         reference: string | null | undefined;
     }): Promise<CommittedOnce>;
@@ -55,48 +60,11 @@ export declare class Sender {
      * @param {string} method
      * @param {unknown} [given] the arguments
      * @param {SendOptions & { amount?: number | bigint | string }} [options] `amount` is paid to the program
+     * @returns {Promise<CallResult>}
      */
     call(program: string, method: string, given?: unknown, { amount, ...options }?: SendOptions & {
         amount?: number | bigint | string;
-    }): Promise<{
-        id: string;
-        fuel: number;
-        fee: number;
-        result: any;
-        events: import("./programs.js").ProgramEvent[];
-        calls: {
-            program: string;
-            result: any;
-            paid: string[];
-            written: string[];
-        }[];
-        error: {
-            kind: string;
-            message: string;
-        } | null;
-        height: number;
-        verified: boolean;
-        repeated?: boolean | undefined;
-    } | {
-        id: string;
-        fuel: number;
-        fee: number;
-        result: any;
-        events: import("./programs.js").ProgramEvent[];
-        calls: {
-            program: string;
-            result: any;
-            paid: string[];
-            written: string[];
-        }[];
-        error: {
-            kind: string;
-            message: string;
-        } | null;
-        verified: boolean;
-        repeated?: boolean | undefined;
-        height: number;
-    }>;
+    }): Promise<CallResult>;
 }
 /** Refuses all but a key, or something that signs like one. @type {(key: any) => void} */
 export declare function checkKey(key: any): void;

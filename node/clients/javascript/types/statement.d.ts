@@ -4,6 +4,7 @@ export type Moment = number | bigint | string | Date;
 export type StatementLine = import('./movements.js').PlacedMovement & {
     change: bigint;
     balance: bigint | null;
+    verified: false;
 };
 export type Statement = {
     address: string;

@@ -54,8 +54,8 @@ export declare function verifyTransactions(header: {
 }, ids: string[], outcomes: string[]): Promise<void>;
 /**
  * Whether a verified block has this transaction, at this position and with this outcome.
- * @type {(one: import('./client.js').TransactionDetail, block: import('./client.js').Block) => boolean}
+ * @type {(one: import('./answers.js').TransactionDetail, block: import('./answers.js').Block) => boolean}
  */
-export declare const isInBlock: (one: import('./client.js').TransactionDetail, block: import('./client.js').Block) => boolean;
+export declare const isInBlock: (one: import('./answers.js').TransactionDetail, block: import('./answers.js').Block) => boolean;
 /** Whether a transaction belongs to a history. A failed one belongs only to its sender. @type {(one: any, of: any) => boolean} */
 export declare function concerns({ sender, outcome, operations }: any, { account, space, key }: any): boolean;

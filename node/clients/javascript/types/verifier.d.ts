@@ -8,6 +8,8 @@ export declare class Verifier {
     constructor(client: Pick<import('./client.js').Client, 'ask' | 'endpoint'>, trust?: string);
     /** The trusted block or genesis. */
     start(): Promise<import("./light.js").Trusted>;
+    /** A verifier with the same root of trust that follows the chain on its own. @param {ConstructorParameters<typeof Verifier>[0]} client */
+    fork(client: ConstructorParameters<typeof Verifier>[0]): Verifier;
     /** Forgets the verified headers, which a chain that went back may have lost. */
     reset(): void;
     /**
