@@ -48,7 +48,8 @@ async def follow(url: str, account: str, received: Received) -> None:
             elif line.startswith(b"data: ") and line.endswith(b"\n"):
                 event = json.loads(line[6:])
                 received.transactions += sum(one["sender"] == account for one in event["details"])
-                received.delays_ms.append(1e3 * time.time() - event["time"])
+                if event["details"]:
+                    received.delays_ms.append(1e3 * time.time() - event["time"])
                 position = f"last-event-id: {event['height']}\r\n"
         writer.close()
         await asyncio.sleep(RECONNECT_SECONDS)

@@ -161,6 +161,7 @@ class FourValidators(Books):
         self.assert_has(collected, opening=1_000_000, proven=proven)
         self.assertEqual([line["from"] for line in collected["lines"]].count(gina), 3)
         url, fee = program.url("testnet/node1"), {"kind": "fee", "from": gina, "to": dave, "amount": 1}
+        movements = [{"kind": "deposit", "from": gina, "to": None, "amount": 1}, fee]
         events = program.spawn(f"events --account gina --from {written['height']}")
         for shown in (
             program(f"query tx {written['id']}"),
@@ -168,9 +169,10 @@ class FourValidators(Books):
             program(f"query block {written['height']}")["transactions_detail"][written["index"]],
             program("query history gina")["transactions"][1],
             fetch(f"{url}/v1/transactions/{written['id']}"),
-            json.loads(events.stdout.readline())["details"][0],
         ):
-            self.assert_has(shown, fee=1, movements=[{"kind": "deposit", "from": gina, "to": None, "amount": 1}, fee])
+            self.assert_has(shown, fee=1, movements=movements)
+        streamed = json.loads(events.stdout.readline())["details"][0]
+        self.assert_has(streamed, fee=1, movements=[one | {"verified": False} for one in movements])
 
     def test_each_list_has_its_columns_in_csv(self):
         self.program("tx space create listed --from dave")

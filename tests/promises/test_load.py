@@ -62,7 +62,8 @@ class OutsideNodes(unittest.TestCase):
             self.assert_refuses_reads("connected")
             # An open stream ends, so that its follower asks another node. Comments come every 15 s.
             with stream:
-                self.assertLess(len(list(islice(stream, 20))), 20)
+                comments = (line for line in stream if line.startswith(b":"))
+                self.assertLess(len(list(islice(comments, 10))), 10)
             while program("tx transfer carol dave 1")["height"] < abandoned + 3:
                 pass
             stopped = program.start_node("stopped")

@@ -248,7 +248,7 @@ class CommandLine:
             for text in process.stdout or ():
                 if "error" in (event := json.loads(text)):
                     return {"blocks": blocks, **event}
-                if event["kind"] == "block":
+                if event["kind"] == "block" and (event["transactions"] or not account):
                     blocks.append(event | {"transaction_ids": event["transactions"]})
                     if event["height"] >= until:
                         break

@@ -166,6 +166,9 @@ impl Request {
             let api::Event::Block(block) = event else {
                 return ControlFlow::Continue(());
             };
+            if account.is_some() && block.transaction_ids.is_empty() {
+                return ControlFlow::Continue(());
+            }
             let mut document = json!(block);
             document["receipts"] = block.receipts.iter().map(receipt_json).collect();
             blocks.push(document);

@@ -69,10 +69,12 @@ impl EventSelection {
             return Err(checker.invalid_answer("an event's details are missing or out of order"));
         }
         let details = event.details.as_deref_mut().unwrap_or_default();
-        copy_receipt_pages(details);
-        let filters = self.subjects();
+        let (filters, mut pages) = (self.subjects(), HashMap::new());
         for detail in &mut *details {
+            fill_receipt_page(detail, &mut pages);
             verified &= verify_detail(checker, detail, header.as_ref(), &filters)?;
+            // Otherwise each call of a block would keep a copy of its page.
+            detail.inclusion = None;
         }
         if header.is_some() {
             let receipts = details.iter_mut().map(|one| one.facts.receipt.take());
@@ -148,10 +150,9 @@ impl EventSelection {
 }
 
 /// An event has each page of receipts only in the first proof that needs it.
-fn copy_receipt_pages(details: &mut [TransactionDetail]) {
-    let mut known = HashMap::new();
-    let proofs = details.iter_mut().filter_map(|one| one.inclusion.as_mut());
-    for page in proofs.filter_map(|proof| proof.receipt_page.as_mut()) {
+fn fill_receipt_page(detail: &mut TransactionDetail, known: &mut HashMap<u32, String>) {
+    let proof = detail.inclusion.as_mut();
+    if let Some(page) = proof.and_then(|proof| proof.receipt_page.as_mut()) {
         let first = known.entry(page.index);
         let first = first.or_insert_with(|| page.transaction.clone());
         if page.transaction.is_empty() {

@@ -80,8 +80,10 @@ struct Listener {
     branch_poll: Interval,
     /// Whether an event has come since the last tick of `branch_poll`.
     has_news: bool,
-    /// The last block that was read from the log and sent, and when.
-    last_sent: Option<(Height, Instant)>,
+    /// The first of the blocks that the filter has left out since its last event.
+    quiet_from: Height,
+    /// From then on, the newest block is sent even if the filter selects nothing of it.
+    position_due: Instant,
     /// Keeps the stream's slot.
     _lease: Lease,
 }
@@ -184,7 +186,8 @@ pub(super) async fn events(
         events,
         branch_poll,
         has_news: false,
-        last_sent: None,
+        quiet_from: next,
+        position_due: Instant::now(),
     };
     let events = stream::unfold(listener, async |mut listener| {
         let event = listener.next().await?;
@@ -290,7 +293,8 @@ impl Listener {
                 let event = self.read_event(height).await.ok()?;
                 self.next = height.next();
                 if event.is_some() {
-                    self.last_sent = Some((height, Instant::now()));
+                    self.quiet_from = self.next;
+                    self.position_due = Instant::now() + POSITION_INTERVAL;
                 }
                 event
             } else {
@@ -394,11 +398,9 @@ impl Listener {
 
     /// Whether to send a block of which the filter selects nothing.
     fn needs_position(&self, height: Height, kept_blocks: u64) -> bool {
-        let is_old = |(last, sent_at): (Height, Instant)| {
-            height >= last.after(kept_blocks / 4) || sent_at.elapsed() >= POSITION_INTERVAL
-        };
-        height.0.is_multiple_of(POSITION_INTERVAL_BLOCKS)
-            || height == self.newest && self.last_sent.is_none_or(is_old)
+        let quiet_blocks = height.next().0.saturating_sub(self.quiet_from.0);
+        let is_due = quiet_blocks >= kept_blocks / 4 || self.position_due <= Instant::now();
+        quiet_blocks >= POSITION_INTERVAL_BLOCKS || height == self.newest && is_due
     }
 
     /// Makes a large event count against the memory of all streams.
