@@ -170,9 +170,17 @@ class Chains(Scene):
         start = self.net.height("before")
         streams = [self.command("before", f"--from {start}"), self.javascript("before", **{"from": start})]
         streams.append(self.python("before", start=start))
+        # A command that verifies takes the new genesis from its folder.
+        genesis = self.program.folder / "reader/genesis.json"
+        genesis.parent.mkdir()
+        genesis.symlink_to("../before/genesis.json")
+        verifying = self.command("before", f"--from {start} --dir reader")
+        streams.append(one for one in verifying if one.get("verified") is not False)
         for events in streams:
             self.assertEqual(self.up_to(events, start)[0], [start])
         self.net.stop("before")
+        genesis.unlink()
+        genesis.symlink_to("../after/genesis.json")
         end = self.continue_in("after", "before", options)["known_until"] + 2
         self.addCleanup(self.net.kill, "after")
         for events in streams:
