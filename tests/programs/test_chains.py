@@ -113,7 +113,8 @@ class Chains(Scene):
         self.assertEqual([(one.name, one.owner, one.verified) for one in client.programs()], [("burner", None, True)])
         self.assertEqual([one.id for one in client.history(space="burner")], [ids[3], ids[0]])
         self.assertEqual([one.id for one in client.history(space="burner", failed=True)], ids[::-1])
-        event = next(client.events(start=first["height"] + 1, space="burner", failed=True))
+        events = client.events(start=first["height"] + 1, space="burner", failed=True)
+        event = next(one for one in events if one.details)
         self.assertEqual(tintype.call_of(event.details[0].transaction.operations[0]).arguments, 1)
 
     def test_the_slips_in_a_batch_are_named_before_its_new_accounts(self):

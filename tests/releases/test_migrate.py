@@ -229,8 +229,8 @@ class Migration(unittest.TestCase):
     def assert_python_reads(self, client, old, ids):
         self.assertEqual(list(client.history(space="notes", key=b"hello", past=False, allow_incomplete=True)), [])
         self.assertEqual([one.verified and one.id for one in client.history(space="notes", key=b"hello")], ids)
-        events = islice(client.events(start=1, space="notes", key_prefix=b"hello"), len(ids))
-        self.assertEqual([id for event in events for id in event.transaction_ids], ids[::-1])
+        changes = (one for event in client.events(start=1, space="notes", key_prefix=b"hello") for one in event.details)
+        self.assertEqual([one.verified and one.id for one in islice(changes, len(ids))], ids[::-1])
         for block in reversed(old["blocks"]):
             found = client.block(block["height"], details=True)
             self.assertEqual((found.hash, found.verified), (block["hash"], True))

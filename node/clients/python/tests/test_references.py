@@ -167,6 +167,8 @@ class References(Payments):
         again = self.pay(Sender(self.net.client(), fresh))
         self.assertEqual((again.id, again.height, again.repeated), (first.id, first.height, True))
         self.assertTrue(self.net.client().statement(self.to, None, time, allow_incomplete=True).closed)
+        received = next(self.net.client().payments(self.to, start=1))
+        self.assertEqual((received.id, received.memo, received.verified), (first.id, "März", True))
 
 
 class BeforeReferences(Payments):
