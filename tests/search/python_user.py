@@ -46,8 +46,8 @@ def events(start: int, until: int, after: Any, account: str | None, blocks: list
         for event in stream:
             if account is None or event.details:
                 blocks.append(event)
-            if event.height >= until:
-                return
+                if event.height >= until:
+                    return
 
 
 def statement(account: str, *period: Any) -> Any:
