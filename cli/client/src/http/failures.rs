@@ -56,6 +56,13 @@ pub(super) fn unanswered(node: &str, proxy: Option<&Proxy>, error: &ureq::Error)
     }
 }
 
+/// The error for a response of `node` whose body did not arrive in full.
+pub(super) fn broke_off(node: &str, path: &str, error: &ureq::Error) -> Error {
+    let message = format!("the response of {node} to {path} broke off: {error}");
+    Error::new(ErrorKind::Unreachable, "unreachable", message)
+        .help("check that the node is running and reachable")
+}
+
 fn certificate_fault(fault: &CertificateError) -> (String, &'static str) {
     use CertificateError as E;
     match fault {

@@ -12,7 +12,10 @@ mod paced;
 mod plain_http;
 mod proxy_variables;
 mod redirect;
+mod response;
 mod seen_block;
+#[cfg(test)]
+mod tests;
 mod tls;
 mod watched_stream;
 
@@ -252,7 +255,14 @@ impl Client {
     /// Like [`Client::fetch`], for a large answer. It may take as long as it needs, unless the node
     /// is silent for `patience`, or slower than 8 kB/s.
     pub fn download(&self, path: &str, patience: Duration) -> Result<(u16, Vec<u8>)> {
-        self.read_response(path, self.open(path, Some(patience))?)
+        let whole = match response::read_whole(self.open(path, Some(patience))?) {
+            // Like a request that got no response at all, a read is repeated once.
+            Err(error) if failures::is_closed(&error) => {
+                response::read_whole(self.open(path, Some(patience))?)
+            }
+            whole => whole,
+        };
+        whole.map_err(|error| failures::broke_off(&self.label(), path, &error))
     }
 
     /// Sends a `GET`, and follows redirects. An answer without `patience` may last for ever, as long
@@ -368,55 +378,6 @@ impl Client {
         Some(Readiness::of(&self.status(limit).ok()?))
     }
 
-    fn read_response(&self, path: &str, mut response: Response<Body>) -> Result<(u16, Vec<u8>)> {
-        let body = response
-            .body_mut()
-            .with_config()
-            .limit(RESPONSE_BYTES_MAX)
-            .read_to_vec()
-            .map_err(|e| {
-                let message = format!("the response of {} to {path} broke off: {e}", self.label());
-                Error::new(ErrorKind::Unreachable, "unreachable", message)
-            })?;
-        Ok((response.status().as_u16(), body))
-    }
-
-    fn decode<T: DeserializeOwned>(&self, path: &str, status: u16, body: &[u8]) -> Result<T> {
-        if !(200..300).contains(&status) {
-            return Err(self.error_from(path, status, body));
-        }
-        serde_json::from_slice(body).map_err(|error| self.unexpected(path, &error))
-    }
-
-    fn unexpected(&self, path: &str, why: &serde_json::Error) -> Error {
-        let message = format!("unexpected response of {} to {path}: {why}", self.label());
-        Error::failed("bad_answer", message).help("the node may run a different version of tintype")
-    }
-
-    /// Converts an HTTP error response to an error.
-    pub fn error_from(&self, path: &str, status: u16, body: &[u8]) -> Error {
-        let Ok(ErrorDocument { error, .. }) = serde_json::from_slice(body) else {
-            return failures::foreign_answer(&self.label(), path, status);
-        };
-        let kind = match status {
-            503 => ErrorKind::Unreachable,
-            500..=599 => ErrorKind::Failed,
-            _ => ErrorKind::Refused,
-        };
-        let help = match &*error.code {
-            "tls_required" => format!("use {}", self.url.replacen("http://", "https://", 1)),
-            "unauthorized" if self.refuses_secrets() => {
-                format!(
-                    "{}; over http://, a token also needs --allow-http",
-                    error.help
-                )
-            }
-            _ => error.help,
-        };
-        let error = Error::new(kind, error.code, error.message).help(help);
-        error.with_further_fields(body)
-    }
-
     fn unanswered(&self, agent: &Agent, error: &ureq::Error) -> Error {
         failures::unanswered(&self.label(), agent.config().proxy(), error)
     }
@@ -427,59 +388,5 @@ impl Client {
         } else {
             format!("{} ({})", self.name, self.url)
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_refused_connection_is_unreachable() {
-        let error = Client::new("node0", "http://127.0.0.1:1")
-            .get::<api_types::Root>("/x")
-            .unwrap_err();
-        assert_eq!(error.kind, ErrorKind::Unreachable);
-        assert!(error.message.contains("node0"), "{error}");
-    }
-
-    #[test]
-    fn a_read_is_repeated_once_if_the_node_closes_the_connection() {
-        use std::io::{self, BufRead, Write};
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let client = Client::new("n", &listener.local_addr().unwrap().to_string());
-        let server = std::thread::spawn(move || {
-            for answer in ["", "", "", "HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\n7"] {
-                let (mut stream, _) = listener.accept().unwrap();
-                let mut lines = io::BufReader::new(&stream).lines();
-                lines.find(|line| line.as_ref().unwrap().is_empty());
-                stream.write_all(answer.as_bytes()).unwrap();
-            }
-        });
-        assert_eq!(client.get::<u8>("/x").unwrap_err().code, "unreachable");
-        assert_eq!(client.get::<u8>("/x").unwrap(), 7);
-        server.join().unwrap();
-    }
-
-    #[test]
-    fn nothing_is_sent_if_the_handshake_fails() {
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let url = format!("https://{}", listener.local_addr().unwrap());
-        let server = std::thread::spawn(move || drop(listener.accept()));
-        let sent = Client::new("n", &url).try_post::<_, ()>("/x", &(), REQUEST_TIMEOUT);
-        assert!(matches!(sent, Err(PostFailure::NotSent(_))));
-        server.join().unwrap();
-    }
-
-    #[test]
-    fn an_error_document_keeps_its_code() {
-        let client = Client::new("n", "http://127.0.0.1:1");
-        let body = br#"{"error": {"code": "pruned", "message": "gone", "help": "later", "x": 1}}"#;
-        let error = client.error_from("/v1/blocks/1", 404, body);
-        assert_eq!((error.kind, &*error.code), (ErrorKind::Refused, "pruned"));
-        assert_eq!(
-            client.error_from("/x", 500, b"oops").kind,
-            ErrorKind::Failed
-        );
     }
 }

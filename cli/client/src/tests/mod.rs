@@ -1,5 +1,6 @@
 //! Tests of the client against scripted nodes on loopback.
 
+mod broken_responses;
 mod following;
 mod reading;
 mod sending;
