@@ -27,6 +27,15 @@ class TypedFields(Scene):
         cls.client = tintype.Client(cls.url, trust=tintype.Genesis.load(program.folder / "testnet/genesis.json"))
         cls.deployed = program("program deploy burner burner.wasm")
 
+    def test_a_post_that_waits_names_the_failed_program(self):
+        signed = self.program("program call burner burn --from carol --sign-only")
+        for query in ("dry_run=true", "wait=30"):
+            answer = fetch(f"{self.url}/v1/transactions?{query}", signed)
+            self.assert_has(answer, code="program_failed", failure="program_failed")
+            self.assertEqual(answer["receipt"]["error"]["kind"], "out_of_fuel")
+        [listed] = fetch(f"{self.url}/v1/transactions?wait=30", [signed])
+        self.assert_has(listed, status="failed", code="program_failed", failure="program_failed")
+
     def test_a_failed_call_reads_the_same_everywhere(self):
         call = {"kind": "call", "program": "burner", "method": "burn", "amount": 3, "arguments": {"by": 2}}
         bob = self.program("keys show bob")["address"]

@@ -29,7 +29,7 @@ def holders(user: User, path: str, height: int = 1) -> set[Node]:
     """The user's nodes that follow the chain, and answer this request with a proof."""
     answers = {node: node.get(path) for node in user.nodes if node.ready_height() >= height}
     # A node that keeps very few blocks has recent states whose headers are gone.
-    return {node for node, answer in answers.items() if answer and answer.get("verified") is not False}
+    return {node for node, answer in answers.items() if answer and answer.get("certified") is not False}
 
 
 def has_indexed(node: Node, path: str) -> bool:

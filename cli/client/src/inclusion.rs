@@ -56,6 +56,7 @@ pub(crate) fn is_at(
         facts: _,
         proof: _,
         repeated: _,
+        first: _,
         verified: _,
     } = answer;
     let expected = match outcome {

@@ -195,6 +195,7 @@ impl Chain {
             height: state.height(),
             state_root: state.root(),
             verified: true,
+            certified: None,
             proof: Some(hex::encode(codec::encode(&proof))),
             header: block.map(|b| b.block.header.clone()),
             certificate: block.map(|b| b.certificate.clone()),

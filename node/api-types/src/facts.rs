@@ -38,8 +38,8 @@ pub struct TransactionFacts {
     #[serde(default, deserialize_with = "reading::ignored")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub memo: Option<String>,
-    /// The error code, only if it has failed. For a failed program this is `program_failed`, where
-    /// `code` and `outcome` have the block's `unsound_change`. Likewise, `reference_used` has `already_approved`.
+    /// Why it has failed, as an error code. Missing if it has not. Read this field, and not the coarser
+    /// code of a block, which has no names for `program_failed` and `reference_used`.
     #[serde(default, deserialize_with = "reading::ignored")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failure: Option<String>,

@@ -65,7 +65,8 @@ pub use testnet_faults::{ChangedBalance, Partition, SlowLink, TestnetFault};
 pub use time::parse_time;
 pub use to_sign::{InvalidOperation, OperationError};
 pub use transactions::{
-    DryRun, PendingTransactions, Submission, TransactionAnswer, TransactionStatusKind,
+    DryRun, FirstTransaction, PendingTransactions, Submission, TransactionAnswer,
+    TransactionStatusKind,
 };
 pub use upgrade::{Upgrade, UpgradeApproval, UpgradeValidator};
 
@@ -120,6 +121,14 @@ pub struct ErrorBody {
     /// The last height at which that transaction can be committed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_valid: Option<Height>,
+    /// Whether `first` had the same operations.
+    #[serde(default, deserialize_with = "reading::ignored")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub repeated: Option<bool>,
+    /// The transaction that has used the reference of a refused one, if one has.
+    #[serde(default, deserialize_with = "reading::ignored")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub first: Option<FirstTransaction>,
 }
 
 /// The process is running.
@@ -153,8 +162,14 @@ pub struct StateProof {
     pub height: Height,
     /// Root of the state.
     pub state_root: StateRoot,
-    /// Whether the answering node has a certificate for this root. A client that checks the proof replaces this with its own result.
+    /// False in every answer without a proof. With `?proof=true`, only the node's claim that it has
+    /// a certificate for this root. A client that checks the proof replaces this with its own result.
     pub verified: bool,
+    /// Only without `?proof=true`: whether the node has a certificate for this root. This is the
+    /// node's word, like the rest of such an answer.
+    #[serde(default, deserialize_with = "reading::ignored")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub certified: Option<bool>,
     /// The proof in hex. Only with `?proof=true`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proof: Option<String>,

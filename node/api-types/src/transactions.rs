@@ -1,6 +1,6 @@
 //! JSON documents about submitted transactions.
 
-use super::{EntryChange, TransactionContent, TransactionFacts, TransactionProof};
+use super::{EntryChange, TransactionContent, TransactionFacts, TransactionProof, reading};
 use ledger::{
     hash::{BlockHash, StateRoot, TxId},
     units::Height,
@@ -34,7 +34,8 @@ pub struct TransactionAnswer {
     /// Id of the transaction; null if the bytes could not be decoded.
     pub id: Option<TxId>,
     pub status: TransactionStatusKind,
-    /// Error code if it failed or its status is unknown, else null.
+    /// Why the status is `unknown`. For `failed`, read `failure`: except in the answer to a `POST`
+    /// with `?wait`, this is the coarser code that the block records.
     pub code: Option<String>,
     /// The status in words.
     pub message: String,
@@ -60,17 +61,31 @@ pub struct TransactionAnswer {
     #[serde(flatten)]
     #[cfg_attr(feature = "schema", schema(inline))]
     pub facts: TransactionFacts,
-    /// Only for a lookup with `?proof=true`, if the transaction is in a block that the node has.
+    /// Only with `?proof=true`, if the transaction is in a block that the node has.
     #[serde(flatten, default, skip_serializing_if = "Option::is_none")]
     pub proof: Option<Box<TransactionProof>>,
-    /// Only from a sender: whether this is the result of an earlier call, and nothing was done
-    /// twice. A call with a reference always has it.
-    #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
+    /// True if these operations were applied before, and not a second time. Missing means false.
+    /// A client library finds this out by itself, and never reads it from a node.
+    #[serde(default, deserialize_with = "reading::ignored")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub repeated: Option<bool>,
+    /// Only from a node: the transaction that has used the reference, or that this one repeats.
+    #[serde(default, deserialize_with = "reading::ignored")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub first: Option<FirstTransaction>,
     /// Only from a sender, for a result in a block: whether its proof leads to a genesis that the
     /// caller has given.
     #[serde(skip_deserializing, skip_serializing_if = "Option::is_none")]
     pub verified: Option<bool>,
+}
+
+/// The transaction that was applied, where a later one has the same reference.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
+pub struct FirstTransaction {
+    pub id: TxId,
+    /// The height of its block.
+    pub height: Height,
 }
 
 impl TransactionAnswer {
@@ -91,6 +106,7 @@ impl TransactionAnswer {
             facts: TransactionFacts::default(),
             proof: None,
             repeated: None,
+            first: None,
             verified: None,
         }
     }
@@ -169,7 +185,7 @@ pub struct DryRun {
     pub id: TxId,
     /// `would_commit` or `would_fail`.
     pub status: String,
-    /// Error code if it would fail, else null.
+    /// The same as `failure`, or null.
     pub code: Option<String>,
     /// The status in words.
     pub message: String,
@@ -178,16 +194,32 @@ pub struct DryRun {
     pub help: Option<String>,
     /// The entries that would change.
     pub changes: Vec<EntryChange>,
+    /// Whether `first` had the same operations.
+    #[serde(default, deserialize_with = "reading::ignored")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub repeated: Option<bool>,
+    /// The transaction that has used the reference, if one has.
+    #[serde(default, deserialize_with = "reading::ignored")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub first: Option<FirstTransaction>,
     #[serde(flatten)]
     #[cfg_attr(feature = "schema", schema(inline))]
     pub facts: TransactionFacts,
 }
 
-/// A transaction to submit.
+/// A transaction to submit, such as the output of `tintype tx --sign-only --json`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Submission {
     /// The canonical encoding of the signed transaction, in hex or base64.
     pub transaction: String,
+    /// Ignored, because it follows from the bytes.
+    #[serde(default, deserialize_with = "reading::ignored")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub id: Option<TxId>,
+    /// Ignored, like `id`.
+    #[serde(default, deserialize_with = "reading::ignored")]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_valid: Option<Height>,
 }

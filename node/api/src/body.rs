@@ -22,6 +22,7 @@ use ledger::{
     transaction::{SignedTransaction, TransactionError},
     untrusted::Untrusted,
 };
+use node_folder::config::decode_text;
 use serde::{
     Deserialize, Deserializer,
     de::{IgnoredAny, MapAccess, SeqAccess, Visitor, value::MapAccessDeserializer},
@@ -138,19 +139,23 @@ fn decode(format: Format, bytes: &[u8]) -> Result<RequestTransactions, ApiError>
             Ok(RequestTransactions::Many(decoded.collect()))
         }
         Format::Json => {
-            let texts: TransactionTexts = serde_json::from_slice(bytes).map_err(|e| {
+            let invalid = |why: &dyn fmt::Display| {
                 let help = "send a string with a transaction's bytes in hex or base64, \
+                            the output of `tintype tx --sign-only --json`, \
                             {\"transaction\": \"...\"}, or an array of these";
-                ApiError::bad_request(format!("invalid body: {e}"), help)
-            })?;
+                ApiError::bad_request(format!("invalid body: {why}"), help)
+            };
+            // PowerShell writes a command's output to a file with a byte order mark.
+            let text = decode_text(bytes).map_err(|e| invalid(&e))?;
+            let texts: TransactionTexts = serde_json::from_str(&text).map_err(|e| invalid(&e))?;
             match texts {
-                TransactionTexts::One(text) => {
-                    Ok(RequestTransactions::One(Box::new(decode_text(&text))))
-                }
+                TransactionTexts::One(text) => Ok(RequestTransactions::One(Box::new(
+                    decode_transaction(&text),
+                ))),
                 TransactionTexts::Many { texts, count } => {
                     check_count(count)?;
                     Ok(RequestTransactions::Many(
-                        texts.iter().map(|t| decode_text(t)).collect(),
+                        texts.iter().map(|t| decode_transaction(t)).collect(),
                     ))
                 }
             }
@@ -169,7 +174,7 @@ fn check_count(count: usize) -> Result<(), ApiError> {
 
 /// Decodes a transaction from hex if all characters are hex digits, else from base64. This is unambiguous: a transaction has hundreds of
 /// bytes, many of them hashes, so its base64 never looks like hex.
-fn decode_text(text: &str) -> DecodeResult {
+fn decode_transaction(text: &str) -> DecodeResult {
     let malformed = |why: &str| TransactionError::Malformed(why.to_owned());
     let text = text.trim();
     let digits = ledger::text::without_hex_prefix(text);

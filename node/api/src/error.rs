@@ -2,7 +2,7 @@
 
 use super::{
     codes::{self, ErrorCode},
-    types::{ErrorBody, ErrorDocument, StateProof, TransactionStatusKind},
+    types::{ErrorBody, ErrorDocument, StateProof, TransactionAnswer, TransactionStatusKind},
 };
 use crate::handle::{ReadError, Refusal};
 use axum::{
@@ -10,7 +10,6 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use ledger::{
-    hash::TxId,
     program::vm::OutOfMemory,
     state::{ViewError, tree::NotStored},
     units::Height,
@@ -115,12 +114,18 @@ impl ApiError {
         self
     }
 
-    /// Says that a transaction may be committed in spite of this error.
-    pub(super) fn with_undecided(mut self, id: Option<TxId>, last_valid: Option<Height>) -> Self {
-        let error = &mut self.document.error;
-        (error.id, error.last_valid) = (id, last_valid);
-        error.status = Some(TransactionStatusKind::Unknown);
-        self
+    /// The refusal of a single transaction is an error of the request.
+    pub(super) fn of_refused(status: StatusCode, answer: TransactionAnswer) -> Self {
+        let (code, help) = (answer.code.unwrap_or_default(), answer.help);
+        let mut refusal = Self::new(status, &code, answer.message, help.unwrap_or_default());
+        let error = &mut refusal.document.error;
+        (error.repeated, error.first) = (answer.repeated, answer.first);
+        // The transaction may be committed in spite of this error.
+        if answer.status == TransactionStatusKind::Unknown {
+            (error.id, error.last_valid) = (answer.id, answer.facts.last_valid);
+            error.status = Some(answer.status);
+        }
+        refusal
     }
 
     /// Adds a proof that the requested entry does not exist.

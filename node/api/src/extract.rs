@@ -239,6 +239,12 @@ pub(super) struct SubmitQuery {
     /// Send nothing, and answer what the single transaction would do in the next block.
     #[serde(default)]
     pub dry_run: bool,
+    /// Seconds to wait until all accepted transactions are in blocks. Those that are not have the status `pending`.
+    #[param(maximum = 60)]
+    pub wait: Option<u64>,
+    /// Include the proof that a block contains the single transaction.
+    #[serde(default)]
+    pub proof: bool,
 }
 
 /// A subtree of the state, named by a prefix of its places.

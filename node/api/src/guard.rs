@@ -329,9 +329,22 @@ pub(super) async fn limit_probes(State(api): State<Api>, request: Request, next:
     .await
 }
 
+/// When [`limit_time`] ends a request.
+#[derive(Clone)]
+pub(super) struct RequestDeadline(watch::Sender<Instant>);
+
+impl RequestDeadline {
+    /// Adds the time for which the client has asked to wait.
+    pub(super) fn extend(&self, wait: Duration) {
+        self.0.send_modify(|deadline| *deadline += wait);
+    }
+}
+
 /// Limits only the time of a request, which grows while its body arrives. Its handler limits the number.
-pub(super) async fn limit_time(request: Request, next: Next) -> Response {
+pub(super) async fn limit_time(mut request: Request, next: Next) -> Response {
     let (extend, deadline) = watch::channel(Instant::now() + REQUEST_TIME_MAX);
+    let handle = RequestDeadline(extend.clone());
+    request.extensions_mut().insert(handle);
     let request = request.map(|body| {
         Body::from_stream(body.into_data_stream().inspect_ok(move |part| {
             let earned = TIME_PER_BODY_BYTE * u32::try_from(part.len()).unwrap_or(u32::MAX);

@@ -4,6 +4,7 @@ use super::{
     Api,
     blocks::movements_of,
     codes::{self, ErrorCode},
+    repeats::{self, SentReference},
     slots::Client,
     types::{
         Receipt, TransactionAnswer, TransactionContent, TransactionFacts, TransactionStatusKind,
@@ -18,9 +19,6 @@ use ledger::{
     transaction::{Operation, SignedTransaction, TransactionError, outcome_message},
     units::Height,
 };
-
-pub(super) const REFERENCE_USED_HELP: &str =
-    "this transaction changed nothing; see the first one with `tintype query reference`";
 
 pub(super) fn pending(id: TxId) -> TransactionAnswer {
     TransactionAnswer::new(id, TransactionStatusKind::Pending, "waiting for a block")
@@ -125,7 +123,12 @@ pub(super) fn with_block(
         found.facts = TransactionFacts::of(transaction, Some(committed.outcome.code), receipt);
         found.facts.failed_operation = failed_operation;
         if found.facts.failure.as_deref() == Some(Reason::REFERENCE_ERROR_CODE) {
-            found.help = Some(REFERENCE_USED_HELP.into());
+            found.help = Some(repeats::USED_HELP.into());
+        }
+        if committed.outcome.code == Reason::ReferenceUsed.code()
+            && let Some(reference) = SentReference::of(transaction)
+        {
+            reference.add_first_use(node, &mut found);
         }
         let stored = node.movements(&block.block.header);
         let its = movements_of(block, stored.as_ref(), committed.index);

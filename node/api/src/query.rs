@@ -63,11 +63,13 @@ pub(super) fn state_proof_with(
     let state_root = state.root();
     let certified = certified(node, height);
     let is_certified = |c: &CertifiedHeader| c.header.state_root == state_root;
-    let verified = height == Height::GENESIS || certified.as_ref().is_some_and(is_certified);
+    let has_certificate = height == Height::GENESIS || certified.as_ref().is_some_and(is_certified);
     let mut state_proof = StateProof {
         height,
         state_root,
-        verified,
+        // Clients of release 0.1.7 require this field, and copy it into the proofs that they save.
+        verified: has_certificate && proof.is_some(),
+        certified: proof.is_none().then_some(has_certificate),
         proof: None,
         header: None,
         certificate: None,

@@ -1,4 +1,4 @@
-//! Submits transactions, or says what one would do.
+//! Submits transactions, and waits for their blocks if the client asks for that.
 //!
 //! Each submitted transaction gets its own answer, in the order of the request. `Submitter::submit`
 //! verifies the signatures.
@@ -6,33 +6,37 @@
 use super::{
     Api,
     body::{self, BodyMemory, DecodeResult, RequestTransactions},
-    codes::{self, ErrorCode},
+    dry_run,
     error::{ApiError, Json},
     extract::{Query, SubmitQuery},
-    outcomes::{self, in_block, pending, refused},
-    programs,
+    guard::RequestDeadline,
+    outcomes,
+    sent::{self, SentTransaction},
     slots::Client,
-    types::{self, DryRun, TransactionAnswer, TransactionFacts, TransactionStatusKind},
+    transactions::{self, in_wait_slots},
+    types::{self, TransactionAnswer},
 };
 use crate::{
-    handle::{Refusal, TransactionStatus},
+    handle::{Backend, Refusal, TransactionStatus},
     tasks,
 };
 use axum::{
+    Extension,
     extract::{Request, State},
     http::StatusCode,
     response::{IntoResponse, Response},
 };
-use ledger::{
-    hash::TxId,
-    meaning::Reason,
-    program::vm::trial,
-    state::Preview,
-    transaction::{IdentifiedTransaction, Operation},
-    units::Height,
-};
-
+use ledger::transaction::IdentifiedTransaction;
+use std::{sync::Arc, time::Duration};
+use tokio::time::{Instant, timeout};
 use utoipa::openapi::{ArrayBuilder, Ref, RefOr, Schema, schema::AnyOfBuilder};
+
+/// A waiting list counts as one waiting client for so many transactions. This bounds the memory of
+/// all waiting requests at about 50,000 transactions.
+const TRANSACTIONS_PER_WAIT_SLOT: usize = 100;
+
+/// A transaction that was given to the mempool, or why it could not be decoded.
+type Submitted = Result<SentTransaction, Refusal>;
 
 /// The schema of one thing or an array of them.
 fn one_or_many(name: &str) -> AnyOfBuilder {
@@ -64,164 +68,94 @@ impl utoipa::PartialSchema for SubmitAnswer {
     }
 }
 
-#[utoipa::path(post, path = types::paths::TRANSACTIONS, tag = "transactions", summary = "Submit transactions",
+#[utoipa::path(post, path = types::paths::TRANSACTIONS, tag = "transactions", summary = "Submit transactions, and wait until they are in blocks",
     request_body(
         description = "One transaction or an array of them. Each is a string with the canonical bytes in hex or base64, or an object with \
-                       this string. As application/octet-stream: the canonical encoding of a list of byte strings.",
+                       this string, such as the output of `tintype tx --sign-only --json`. As application/octet-stream: the canonical encoding of a list of byte strings.",
         content((SubmitBody = "application/json"), (types::Bytes = "application/octet-stream")),
     ),
     params(SubmitQuery),
     responses(
-        (status = 200, description = "An array with an answer for each transaction. For a single transaction that was not in an array: its answer. With `dry_run`: what it would do (`DryRun`)", body = SubmitAnswer),
-        (status = "4XX", description = "The single transaction was refused, or the body is invalid. With `\"status\": \"unknown\"` it may still be committed", body = types::ErrorDocument),
+        (status = 200, description = "An array with an answer for each transaction. For a single transaction that was not in an array: its answer, which may be `failed` or `pending`. With `dry_run`: what it would do (`DryRun`)", body = SubmitAnswer),
+        (status = "4XX", description = "The single transaction was refused, or the body is invalid. With `\"status\": \"unknown\"` it may still be committed. With `\"repeated\": true`, its operations were applied before", body = types::ErrorDocument),
         (status = 503, description = "The node does not follow the chain. Or, with the code `not_stored`, it has the single transaction and cannot write it to its disk: the transaction may still be committed", body = types::ErrorDocument),
     ))]
 pub(super) async fn submit(
     State(api): State<Api>,
     client: Client,
-    Query(SubmitQuery { dry_run }): Query<SubmitQuery>,
+    Query(query): Query<SubmitQuery>,
+    Extension(deadline): Extension<RequestDeadline>,
     request: Request,
 ) -> Result<Response, ApiError> {
+    let wait = query.wait.map(transactions::wait_time).transpose()?;
+    if query.dry_run && (wait.is_some() || query.proof) {
+        let message = "a dry run sends nothing, so there is no block to wait for or to prove";
+        return Err(ApiError::bad_request(message, "remove `wait` and `proof`"));
+    }
     let (submitted, memory) = body::read(&api, &client, request).await?;
-    if dry_run {
-        return preview(&api, &client, submitted).await;
-    }
-    match submitted {
-        RequestTransactions::One(decoded) => {
-            let mut results = submit_all(&api, &client, vec![*decoded], memory).await;
-            let missing = || ApiError::internal("the node gave no answer");
-            match results.pop().ok_or_else(missing)? {
-                (StatusCode::OK, answer) => Ok(Json(answer).into_response()),
-                (status, answer) => Err(as_error(status, answer)),
-            }
+    let (decoded, is_single) = match submitted {
+        RequestTransactions::One(decoded) if query.dry_run => {
+            let answer = dry_run::answer(&api, &client, *decoded).await?;
+            return Ok(Json(answer).into_response());
         }
-        RequestTransactions::Many(decoded) => {
-            let results = submit_all(&api, &client, decoded, memory).await;
-            let answers = results.into_iter().map(|(_, answer)| answer);
-            Ok(Json(answers.collect::<Vec<_>>()).into_response())
+        RequestTransactions::One(decoded) => (vec![*decoded], true),
+        RequestTransactions::Many(_) if query.dry_run => {
+            let message = "a dry run takes a single transaction";
+            let help = "send it without an array around it";
+            return Err(ApiError::bad_request(message, help));
         }
-    }
-}
-
-/// The refusal of a single transaction is an error of the request.
-fn as_error(status: StatusCode, answer: TransactionAnswer) -> ApiError {
-    let code = answer.code.unwrap_or_default();
-    let help = answer.help.unwrap_or_default();
-    let error = ApiError::new(status, &code, answer.message, help);
-    match answer.status {
-        TransactionStatusKind::Unknown => error.with_undecided(answer.id, answer.facts.last_valid),
-        _ => error,
-    }
-}
-
-/// Says what a single transaction would do in the next block.
-async fn preview(
-    api: &Api,
-    client: &Client,
-    submitted: RequestTransactions,
-) -> Result<Response, ApiError> {
-    let RequestTransactions::One(decoded) = submitted else {
-        let message = "a dry run takes a single transaction";
-        return Err(ApiError::bad_request(
-            message,
-            "send it without an array around it",
-        ));
+        // Each proof can take a read of another block, and contain a page of receipts.
+        RequestTransactions::Many(_) if query.proof => {
+            let message = "`proof=true` takes a single transaction";
+            let help = "remove it, and get each proof from /v1/transactions/ID?proof=true";
+            return Err(ApiError::bad_request(message, help));
+        }
+        RequestTransactions::Many(decoded) => (decoded, false),
     };
-    let transaction = decoded.map_err(|why| ApiError::from(&Refusal::Invalid(why)))?;
-    let id = transaction.claim().id();
-    let _permits = api.limits.begin_request(client.address).await;
-    let turn = if transaction.claim().transaction.uses_programs() {
-        programs::take_turn(api).await
-    } else {
-        None
-    };
-    // Only now, since the limit on bodies does not count a copy.
-    let operations = transaction.claim().transaction.operations.clone();
-    let preview = api.blocking(move |node| {
-        let preview = || node.submitter()?.preview(transaction);
-        match turn {
-            Some(_turn) => Ok(trial(preview)?),
-            None => Ok(preview()),
-        }
-    });
-    let answer = match preview.await? {
-        Ok(preview) => dry_run(id, &preview, &operations),
-        Err(refusal @ Refusal::Inadmissible(_)) => {
-            let ErrorCode { code, help, .. } = codes::refusal(&refusal);
-            let mut facts = TransactionFacts::default();
-            facts.describe(&operations, None);
-            facts.failure = Some(code.into());
-            DryRun {
-                id,
-                status: "would_fail".into(),
-                code: Some(code.into()),
-                message: refusal.to_string(),
-                help: Some(help.into()),
-                changes: Vec::new(),
-                facts,
+
+    let started = Instant::now();
+    let mut all = submit_all(&api, &client, decoded, memory).await;
+    if let Some(time) = wait {
+        deadline.extend(time);
+        let time = time.saturating_sub(started.elapsed());
+        wait_for_blocks(&api, &client, &mut all, time).await;
+    }
+    let all: Arc<[Submitted]> = all.into();
+    let mut answers = answers_for(&api, &client, &all).await?;
+    if wait.is_some() {
+        for (sent, (_, answer)) in all.iter().zip(&mut answers) {
+            if let Ok(sent) = sent {
+                if is_single {
+                    add_details(&api, &client, sent, answer).await;
+                }
+                sent.complete_awaited(answer);
             }
+            answer.elapsed_ms = Some(transactions::elapsed_ms(started));
         }
-        Err(refusal) => return Err(ApiError::from(&refusal)),
+    }
+
+    if !is_single {
+        let answers = answers.into_iter().map(|(_, answer)| answer);
+        return Ok(Json(Vec::from_iter(answers)).into_response());
+    }
+    let missing = || ApiError::internal("the node gave no answer");
+    let answer = match answers.pop().ok_or_else(missing)? {
+        (StatusCode::OK, answer) if query.proof => {
+            transactions::with_proof(&api, &client, answer).await?
+        }
+        (StatusCode::OK, answer) => answer,
+        (status, answer) => return Err(ApiError::of_refused(status, answer)),
     };
     Ok(Json(answer).into_response())
 }
 
-fn dry_run(id: TxId, preview: &Preview, operations: &[Operation]) -> DryRun {
-    let why = codes::outcome(preview.outcome);
-    let failed = preview.failed_operation;
-    let (message, position) = outcomes::explain(&preview.outcome, failed, operations);
-    let lacking = preview.shortfall.map(|shortfall| shortfall.to_string());
-    let message = lacking.map_or(message, |text| outcomes::at_operation(failed, text));
-    let receipt = preview
-        .receipt
-        .as_ref()
-        .map(|r| types::Receipt::new(id, r, None));
-    let of_program = receipt
-        .as_ref()
-        .and_then(|r| outcomes::explain_receipt(r, failed));
-    let (message, help) = match of_program {
-        Some((message, help)) => (message, Some(help)),
-        None => (message, why.map(|(_, help)| help.into())),
-    };
-    let mut facts = TransactionFacts {
-        failed_operation: position,
-        receipt,
-        ..TransactionFacts::default()
-    };
-    facts.describe(operations, Some(preview.outcome.code));
-    let movements = preview.movements.iter().map(|one| (*one).into());
-    facts.set_movements(Some(movements.collect()));
-    DryRun {
-        id,
-        status: why.map_or("would_commit", |_| "would_fail").into(),
-        code: why.map(|(code, _)| code.into()),
-        message,
-        help,
-        changes: preview
-            .changes
-            .iter()
-            .map(types::EntryChange::from)
-            .collect(),
-        facts,
-    }
-}
-
-/// What an answer needs of a transaction that the node has taken over.
-struct SentTransaction {
-    id: TxId,
-    last_valid: Height,
-    uses_programs: bool,
-    has_reference: bool,
-}
-
-/// Submits all transactions that could be decoded. Returns an answer for each, in order, and the
-/// HTTP status that it would have alone.
+/// Submits all transactions that could be decoded.
 async fn submit_all(
     api: &Api,
     client: &Client,
     transactions: Vec<DecodeResult>,
     memory: BodyMemory,
-) -> Vec<(StatusCode, TransactionAnswer)> {
+) -> Vec<Submitted> {
     let mut decoded = Vec::with_capacity(transactions.len());
     let mut positions = Vec::with_capacity(transactions.len());
     for result in transactions {
@@ -231,18 +165,9 @@ async fn submit_all(
         }));
     }
     let submitted = IdentifiedTransaction::all(decoded);
-    let all: Vec<Result<SentTransaction, Refusal>> = positions
+    let mut all: Vec<Submitted> = positions
         .into_iter()
-        .map(|position| {
-            let identified = &submitted[position?];
-            let claim = &identified.claim().transaction;
-            Ok(SentTransaction {
-                id: identified.id(),
-                last_valid: claim.last_valid,
-                uses_programs: claim.uses_programs(),
-                has_reference: ledger::reference::text_in(&claim.operations).is_some(),
-            })
-        })
+        .map(|position| Ok(SentTransaction::new(&submitted[position?])))
         .collect();
     let task_api = api.clone();
     let address = client.address;
@@ -256,68 +181,89 @@ async fn submit_all(
         drop(memory);
         statuses
     });
-    let mut statuses = task.await.unwrap_or_default().into_iter();
-    let refuse = |id, why: Refusal, open_until| {
-        (
-            codes::refusal(&why).status,
-            refused(&*api.node, id, &why, open_until),
-        )
-    };
-    all.into_iter()
-        .map(|decoded| {
-            let sent = match decoded {
-                Ok(known) => known,
-                Err(why) => return refuse(None, why, None),
-            };
-            let SentTransaction { id, last_valid, .. } = sent;
-            let undecided = |why| refuse(Some(id), why, Some(last_valid));
-            match statuses.next() {
-                Some(TransactionStatus::Pending) => (StatusCode::OK, pending(id).until(last_valid)),
-                Some(TransactionStatus::Committed(committed)) => {
-                    let mut found = sent_again(api, &sent, &committed);
-                    found.word_as_past();
-                    (StatusCode::OK, found)
-                }
-                Some(
-                    TransactionStatus::Undecided { why, .. }
-                    | TransactionStatus::Dropped(why @ Refusal::NotStored(_)),
-                ) => undecided(why),
-                Some(TransactionStatus::Dropped(why)) => refuse(Some(id), why, None),
-                // The mempool may have got it before.
-                Some(TransactionStatus::Unknown) | None => {
-                    undecided(Refusal::NotReady("it is stopping".into()))
-                }
-            }
-        })
-        .collect()
+    let statuses = task.await.unwrap_or_default();
+    for (sent, status) in all.iter_mut().flatten().zip(statuses) {
+        sent.set_submitted(status);
+    }
+    all
 }
 
-/// The answer about a transaction that a block has already. The block itself is not read.
-fn sent_again(
+/// Updates the pending transactions, and returns when none is left or `time` has passed. It returns
+/// early if too many clients wait or the node stops. That is no error, because an error would
+/// suggest that nothing was sent.
+async fn wait_for_blocks(api: &Api, client: &Client, all: &mut [Submitted], time: Duration) {
+    if pending_in(all).is_empty() {
+        return;
+    }
+    let slots = all.len().div_ceil(TRANSACTIONS_PER_WAIT_SLOT) as u64;
+    let each_in_turn = timeout(time, async {
+        for sent in pending_in(all) {
+            sent.update(api.node.wait_for(sent.id, time).await);
+        }
+    });
+    if let Ok(Some(Ok(()))) = in_wait_slots(api, client, slots, each_in_turn).await {
+        return;
+    }
+    // Transactions behind the one that was awaited last may be in blocks already.
+    let ids = Vec::from_iter(pending_in(all).iter().map(|sent| sent.id));
+    let _permits = api.limits.begin_request(client.address).await;
+    let read = api.read(move |node| Ok(Vec::from_iter(ids.iter().map(|id| node.transaction(id)))));
+    let statuses = read.await.unwrap_or_default();
+    for (sent, status) in pending_in(all).into_iter().zip(statuses) {
+        sent.update(status);
+    }
+}
+
+fn pending_in(all: &mut [Submitted]) -> Vec<&mut SentTransaction> {
+    let sent = all.iter_mut().flatten();
+    sent.filter(|sent| sent.is_pending()).collect()
+}
+
+/// An answer for each transaction, in order, and the HTTP status that it would have alone.
+async fn answers_for(
     api: &Api,
-    sent: &SentTransaction,
-    committed: &crate::handle::Inclusion,
-) -> TransactionAnswer {
-    let mut found = in_block(
-        sent.id,
-        committed,
-        outcomes::remembered(&*api.node, committed),
-        &[],
-    );
-    let (reason, message, help) = match committed.outcome.code {
-        code if sent.uses_programs && code == Reason::Program.code() => (
-            Reason::Program,
-            "a program has failed",
-            "the transaction's receipt says why",
-        ),
-        code if sent.has_reference && code == Reason::ReferenceUsed.code() => (
-            Reason::ReferenceUsed,
-            "the reference was used",
-            outcomes::REFERENCE_USED_HELP,
-        ),
-        _ => return found,
+    client: &Client,
+    all: &Arc<[Submitted]>,
+) -> Result<Vec<(StatusCode, TransactionAnswer)>, ApiError> {
+    let answer = |node: &dyn Backend, submitted: &Submitted| match submitted {
+        Ok(sent) => sent.answer(node),
+        Err(why) => sent::refusal(node, None, why, None),
     };
-    found.facts.failure = Some(reason.name());
-    (found.message, found.help) = (message.into(), Some(help.into()));
-    found
+    let has_repeat = |one: &Submitted| {
+        one.as_ref()
+            .is_ok_and(|sent| sent.possibly_used_reference().is_some())
+    };
+    if !all.iter().any(has_repeat) {
+        return Ok(all.iter().map(|one| answer(&*api.node, one)).collect());
+    }
+    let _permits = api.limits.begin_request(client.address).await;
+    let all = Arc::clone(all);
+    let read = api.read(move |node| {
+        let with_first_use = |one: &Submitted| {
+            let (status, mut found) = answer(node.backend(), one);
+            if let Ok(sent) = one {
+                sent.add_first_use(node, &mut found);
+            }
+            (status, found)
+        };
+        Ok(all.iter().map(with_first_use).collect())
+    });
+    read.await
+}
+
+/// Adds what only its block says about a failure, such as the receipt of a program.
+async fn add_details(
+    api: &Api,
+    client: &Client,
+    sent: &SentTransaction,
+    answer: &mut TransactionAnswer,
+) {
+    if let Some(committed) = sent.inclusion().filter(|_| answer.first.is_none()) {
+        let detailed = outcomes::look_up(api, client, sent.id, &committed).await;
+        // Only an answer that was made from the block has a role.
+        if detailed.facts.role.is_some() {
+            *answer = detailed;
+            sent.word_if_resent(answer);
+        }
+    }
 }

@@ -5,13 +5,14 @@ use super::{
     error::{ApiError, ApiResult, Json},
     extract::{self, HASH_DIGITS, Path, Query, WaitQuery},
     outcomes::{self, in_block, pending, refused},
-    past,
+    past, proxied,
     slots::Client,
     types::{self, TransactionAnswer, TransactionStatusKind},
 };
 use crate::handle::{BlockName, Inclusion, NodeView, ReadError, Refusal, TransactionStatus};
 use axum::extract::State;
 use ledger::{block::CommittedBlock, hash::TxId, state::FailedOperation};
+use std::time::Duration;
 use tokio::time::Instant;
 
 /// Longest time that a client can wait for a transaction.
@@ -29,9 +30,21 @@ pub(super) async fn lookup(
     Path(name): Path,
     Query(WaitQuery { wait, proof }): Query<WaitQuery>,
 ) -> ApiResult<TransactionAnswer> {
-    let mut found = find(&api, &client, &name, wait).await?;
-    if !proof || found.height.is_none() || api.trees.try_prove(&mut found) {
+    let found = find(&api, &client, &name, wait).await?;
+    if !proof {
         return Ok(Json(found));
+    }
+    with_proof(&api, &client, found).await.map(Json)
+}
+
+/// Adds the proof to an answer about a transaction in a block. Other answers stay as they are.
+pub(super) async fn with_proof(
+    api: &Api,
+    client: &Client,
+    mut found: TransactionAnswer,
+) -> Result<TransactionAnswer, ApiError> {
+    if found.height.is_none() || api.trees.try_prove(&mut found) {
+        return Ok(found);
     }
     let _permits = api.limits.begin_request(client.address).await;
     let trees = api.trees.clone();
@@ -40,7 +53,39 @@ pub(super) async fn lookup(
         trees.prove(node, &mut found);
         Ok(found)
     });
-    Ok(Json(proven.await?))
+    proven.await
+}
+
+/// How long to hold a request with this value of `?wait=`.
+pub(super) fn wait_time(seconds: u64) -> Result<Duration, ApiError> {
+    if seconds > WAIT_SECONDS_MAX {
+        return Err(ApiError::bad_request(
+            format!("cannot wait longer than {WAIT_SECONDS_MAX} seconds"),
+            "wait for a shorter time, and ask again",
+        ));
+    }
+    Ok(proxied::wait_time(seconds))
+}
+
+/// Runs `wait` as so many of the clients that may wait at once. Returns `None` if too many wait:
+/// this one is then answered early, and can ask again. Fails if the node stops.
+pub(super) async fn in_wait_slots<T>(
+    api: &Api,
+    client: &Client,
+    slots: u64,
+    wait: impl Future<Output = T>,
+) -> Result<Option<T>, ApiError> {
+    let mut slot = api.limits.waits.acquire_weight(client.address, slots);
+    let mut closing = api.closing.clone();
+    tokio::select! {
+        result = wait => Ok(Some(result)),
+        () = slot.evicted() => Ok(None),
+        _ = closing.wait_for(|closing| *closing) => Err(ApiError::not_ready("this node is stopping")),
+    }
+}
+
+pub(super) fn elapsed_ms(since: Instant) -> u64 {
+    since.elapsed().as_millis().try_into().unwrap_or(u64::MAX)
 }
 
 async fn find(
@@ -50,14 +95,9 @@ async fn find(
     wait: Option<u64>,
 ) -> Result<TransactionAnswer, ApiError> {
     let started = Instant::now();
-    if wait.is_some_and(|seconds| seconds > WAIT_SECONDS_MAX) {
-        return Err(ApiError::bad_request(
-            format!("cannot wait longer than {WAIT_SECONDS_MAX} seconds"),
-            "wait for a shorter time, and ask again",
-        ));
-    }
+    let wait = wait.map(wait_time).transpose()?;
     let digits = extract::hex_prefix(name)?;
-    let Some(seconds) = wait else {
+    let Some(time) = wait else {
         let permits = api.limits.begin_request(client.address).await;
         let found = api.read(move |node| match in_past(node, &digits)? {
             Some(found) => Ok(found),
@@ -77,8 +117,8 @@ async fn find(
         Ok(id) => id,
         Err(_) => api.read(move |node| whole_id(node, &digits)).await?,
     };
-    let mut found = wait_for(api, client, id, seconds).await?;
-    found.elapsed_ms = Some(started.elapsed().as_millis().try_into().unwrap_or(u64::MAX));
+    let mut found = wait_for(api, client, id, time).await?;
+    found.elapsed_ms = Some(elapsed_ms(started));
     found.content = None;
     found.facts.role = None;
     found.facts.actions = None;
@@ -90,19 +130,9 @@ async fn wait_for(
     api: &Api,
     client: &Client,
     id: TxId,
-    seconds: u64,
+    time: Duration,
 ) -> Result<TransactionAnswer, ApiError> {
-    let mut slot = api.limits.waits.acquire(client.address);
-    let mut closing = api.closing.clone();
-    let status = tokio::select! {
-        status = api.node.wait_for(id, super::proxied::wait_time(seconds)) => Some(status),
-        // Too many clients wait: answer this one early, it can ask again.
-        () = slot.evicted() => None,
-        _ = closing.wait_for(|closing| *closing) => {
-            return Err(ApiError::not_ready("this node is stopping"));
-        }
-    };
-    drop(slot);
+    let status = in_wait_slots(api, client, 1, api.node.wait_for(id, time)).await?;
     // An inclusion is final, so it needs no second search.
     if let Some(TransactionStatus::Committed(committed)) = status {
         return Ok(outcomes::look_up(api, client, id, &committed).await);

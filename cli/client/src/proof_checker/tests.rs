@@ -45,6 +45,7 @@ fn state_proof(address: Address) -> StateProof {
         height: Height(0),
         state_root: state.root(),
         verified: true,
+        certified: None,
         proof: Some(hex::encode(codec::encode(&proof))),
         header: None,
         certificate: None,

@@ -38,16 +38,18 @@ const OLD_KEYS_ASSUMPTION: &str = "no keys with a third of the voting power, at 
 
 /// The unproven fields of the HTTP API and of releases up to 0.1.7, besides those that each kind of
 /// answer names, and the evidence that a trusted block makes unnecessary.
-const EXPECTED_UNPROVEN: [&str; 11] = [
+const EXPECTED_UNPROVEN: [&str; 13] = [
     "applied_in",
     "certificate",
     "failed_operation",
     "fee",
+    "first",
     "help",
     "message",
     "movements",
     "node_says",
     "pictures",
+    "repeated",
     "trust_path",
     "verified",
 ];

@@ -120,12 +120,13 @@ fn distinct(posted: &Posted) -> usize {
 
 #[test]
 fn every_unclear_answer_leads_to_the_same_bytes_again() {
-    let unclear: [Reply; 10] = [
+    let unclear: [Reply; 11] = [
         bad_gateway,
         |_| String::new(),
         |_| page(500, &error("internal").to_string()),
         |_| page(403, "<h1>Forbidden</h1>"),
         |_| page(200, "[{\"id\""),
+        |_| "HTTP/1.0 200 OK\r\n\r\n[{\"id\"".into(),
         |_| page(200, "[]"),
         |_| committed(&hash(7)),
         |id| ok(&json!([verdict(id, "committed", None)])),
@@ -140,6 +141,17 @@ fn every_unclear_answer_leads_to_the_same_bytes_again() {
         assert_eq!(*posted.lock().unwrap(), [id.clone(), id], "reply {index}");
         assert_eq!(client.min_height(), Some(Height(9)));
     }
+}
+
+#[test]
+fn a_node_cannot_call_a_first_payment_repeated() {
+    let (client, _) = scripted(&[pending, |id| {
+        let mut answer = proven(id, Code::Applied);
+        (answer["repeated"], answer["first"]) = (json!(true), json!({"id": hash(7), "height": 1}));
+        ok(&answer)
+    }]);
+    let answer = send(&Sender::new(&client).unwrap(), Some(LONG)).unwrap();
+    assert_eq!((answer.repeated, answer.first), (None, None));
 }
 
 #[test]

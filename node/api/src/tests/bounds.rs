@@ -1,14 +1,16 @@
 //! The API's limits: a client that reaches one does not lock others out.
 
-use super::{client, error_code, hex_of, local, test_api};
+use super::{TestApi, client, error_code, hex_of, local, test_api};
 use crate::guard::{
     self, BODIES_BYTES_MAX, CLIENT_REQUESTS_MAX, REQUESTS_MAX, STREAMS_MAX, WAITS_MAX,
 };
+use crate::types::{TransactionAnswer, TransactionStatusKind as Kind};
 use axum::{
     body::{Body, Bytes},
     http::{Request, request::Builder},
 };
 use futures_util::{StreamExt, stream};
+use ledger::transaction::SignedTransaction;
 use std::{convert::Infallible, iter, time::Duration};
 use tokio::time::{Instant, timeout};
 
@@ -76,6 +78,52 @@ async fn a_client_with_very_many_waits_is_answered_early() {
     let to_the_end = waited.iter().filter(|(_, to_the_end)| *to_the_end);
     assert_eq!(to_the_end.count() as u64, WAITS_MAX);
     assert!(waited.contains(&(OTHER, true)));
+}
+
+/// Posts these transactions as an array, and returns the status of each.
+async fn post_and_wait(api: &TestApi, all: &[SignedTransaction], seconds: u64) -> Vec<Kind> {
+    let request = local("POST", &format!("/v1/transactions?wait={seconds}"));
+    let request = request.header("content-type", "application/json");
+    let body = serde_json::to_vec(&Vec::from_iter(all.iter().map(hex_of))).unwrap();
+    let request = request.extension(client(FLOODER)).body(body.into());
+    let (status, body) = api.send(request.unwrap()).await;
+    assert_eq!(status, 200, "{}", String::from_utf8_lossy(&body));
+    let answers: Vec<TransactionAnswer> = serde_json::from_slice(&body).unwrap();
+    answers.iter().map(|answer| answer.status).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_post_may_wait_longer_than_a_request_may_take() {
+    let api = test_api();
+    let (all, begun) = ([api.node.transfer(0, 1)], Instant::now());
+    assert_eq!(post_and_wait(&api, &all, 50).await, [Kind::Pending]);
+    assert!(begun.elapsed() >= Duration::from_secs(50));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_waiting_post_takes_slots_by_its_size_and_ends_without_an_error() {
+    let api = test_api();
+    let all = Vec::from_iter((0..101).map(|nonce| api.node.transfer(nonce, 1)));
+    let begun = Instant::now();
+    let (statuses, _slots) = tokio::join!(post_and_wait(&api, &all, 50), async {
+        api.node.wait_for_waiting_client().await;
+        // One slot stays free, and the list needs two.
+        Vec::from_iter((1..WAITS_MAX).map(|_| api.limits.waits.acquire(FLOODER.into())))
+    });
+    assert_eq!(statuses, [Kind::Pending; 101]);
+    assert!(begun.elapsed() < Duration::from_secs(50));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_node_that_stops_says_that_a_waiting_post_is_pending() {
+    let api = test_api();
+    let (all, begun) = ([api.node.transfer(0, 1)], Instant::now());
+    let (statuses, ()) = tokio::join!(post_and_wait(&api, &all, 50), async {
+        api.node.wait_for_waiting_client().await;
+        api.close.send(true).unwrap();
+    });
+    assert_eq!(statuses, [Kind::Pending]);
+    assert!(begun.elapsed() < Duration::from_secs(50));
 }
 
 /// The head of a submission that declares this length.

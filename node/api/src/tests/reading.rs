@@ -122,7 +122,7 @@ async fn an_account_is_read_at_any_kept_height_and_proven() {
         (now.next_nonce, now.account.name.as_deref()),
         (Nonce(3), Some("alice"))
     );
-    assert!(now.state_proof.verified && now.state_proof.proof.is_none());
+    assert!(!now.state_proof.verified && now.state_proof.proof.is_none());
     for height in [1, 3] {
         let path = format!("/v1/accounts/{alice:.8}?height={height}&proof=true");
         let then: types::Account = api.read(&path).await;

@@ -4,7 +4,7 @@ use super::{TestApi, config, error_code, fake, hex_of, test_api, test_api_of};
 use crate::{
     codes,
     handle::Refusal,
-    types::{PendingTransactions, Submission, TransactionAnswer, TransactionStatusKind},
+    types::{PendingTransactions, TransactionAnswer, TransactionStatusKind},
 };
 use axum::http::StatusCode;
 use base64::Engine;
@@ -36,7 +36,7 @@ async fn a_transaction_can_be_sent_as_hex_or_base64() {
         serde_json::to_vec(&hex::encode(bytes(0))).unwrap(),
         serde_json::to_vec(&standard).unwrap(),
         serde_json::to_vec(&url).unwrap(),
-        serde_json::to_vec(&Submission { transaction }).unwrap(),
+        serde_json::to_vec(&serde_json::json!({ "transaction": transaction })).unwrap(),
     ];
     for (nonce, body) in (0..).zip(bodies) {
         let (status, body) = api.post(JSON, body).await;
