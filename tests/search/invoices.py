@@ -12,13 +12,14 @@ from promises import Promise, expect
 from sending import a_payment, an_operation, can_govern, can_send, govern, somebody
 from sheets import write_sheet
 from users import CommandLine, Library, User
-from world import PATIENT_SECONDS, PEOPLE, World, step
+from world import LAST_VALID, PATIENT_SECONDS, PEOPLE, World, step
 
 from tintype import Transaction, Transfer
 
 MEMOS = ("rent", "x;=1+1;", "<b>März</b>", "m" * 256)
 # A payment takes about this long, so a kill falls before, into or after it.
 KILL_SECONDS_MAX = 0.12
+WAIT_SECONDS = 3
 
 
 def has_references(world: World) -> bool:
@@ -112,6 +113,53 @@ def repeat_invoice(world: World) -> None:
     if world.random.random() < 0.3:
         invoice = new_invoice(world, payer_of(world, invoice), reference_of(invoice)[1])
     send(world, invoice)
+
+
+@step(3, lambda world: has_references(world) and world.serves_users())
+def post_invoice(world: World) -> None:
+    """An app without a library signs by itself, and posts with `?wait=`. It retries, and may sign again for that."""
+    random, invoices = world.random, world.orders.invoices
+    if invoices and random.random() < 0.5:
+        invoice = random.choice(invoices)
+    else:
+        invoice = new_invoice(world, somebody(world), world.new_folder("posted").name)
+    payer, signed = payer_of(world, invoice), None
+    for retry in ("first", *random.choices(("same bytes", "same operations", "other operations"), k=2)):
+        node = random.choice(world.entrances())
+        if retry == "other operations":
+            invoice = new_invoice(world, payer, reference_of(invoice)[1])
+        if signed is None or retry != "same bytes":
+            nonce = (node.get(f"accounts/{invoice.sender}") or {}).get("next_nonce", 0)
+            world.names += 1
+            signed = world.draft(payer, invoice.operations, nonce, LAST_VALID + world.names)
+        world.chain.advance()
+        is_known = signed.id in world.chain.executed and world.has_caught_up([node]) and not node.clock
+        world.note(f"{payer} posts {reference_of(invoice)[1]} to {node.name} ({retry}): {invoice.operations!s:.130}")
+        answers = node.get(f"transactions?wait={WAIT_SECONDS}", [signed.encoded.hex()])
+        expect(answers or not world.is_calm(), Promise.REFERENCE, f"{node.name} gives no result for a waiting post")
+        for answer in answers or ():
+            world.note(f"  {answer['status']} {answer['code'] or ''}, repeated: {answer.get('repeated')}")
+            judge_posted(world, signed, answer, is_known)
+
+
+def judge_posted(world: World, signed: Transaction, answer: Any, is_known: bool) -> None:
+    """`is_known` says that the node had the transaction in a block before the request."""
+    chain = world.chain
+    chain.advance()
+    first, found = chain.state.references.get(reference_of(signed)), chain.executed.get(signed.id)
+    named = answer.get("first") and (answer["first"]["id"], answer["first"]["height"])
+    is_same = first is not None and chain.executed[first[0]].transaction.operations == signed.operations
+    holds: list[object] = [not named or (named, answer["repeated"]) == (first, is_same)]
+    holds.append(named or not answer.get("repeated"))
+    if answer["status"] == "pending":
+        holds.append(answer["elapsed_ms"] >= 1000 * WAIT_SECONDS - 1)
+    if answer["status"] == "failed":
+        holds.append(answer["code"] == answer["failure"] != "already_approved")
+    if answer["height"]:
+        outcome = Verdict.read(answer).code or "applied"
+        holds.append(found and (found.height, found.effect.outcome) == (answer["height"], outcome))
+        holds.append(named or not (outcome == "already_approved" or outcome == "applied" and is_known))
+    expect(all(holds), Promise.REFERENCE, f"the chain has {first}, but a node answers {answer}")
 
 
 @step(2, has_references)
