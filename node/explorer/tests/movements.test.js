@@ -15,6 +15,7 @@ test('a transaction and the collector of its fee list their movements, or what t
   const { fee } = await client.transaction(id);
   const page = await open(t, `/transaction/${id}`, { isAlone: true });
   for (const words of ['transfer of 1,234 from alice to tt1', 'deposit of 1 from alice', `fee of ${fee} from alice to dave`]) await shows(page, words, 'li');
+  await page.getByRole('link', { name: 'not verified', exact: true }).waitFor();
 
   await openAnew(page, `/account/${dave}`);
   const rows = page.getByRole('table', { name: 'Movements' }).getByRole('row');

@@ -18,7 +18,8 @@ import { block, card, command, empty, rows, timeCell } from './parts.js';
 const LENGTH = 25;
 const KIND_LENGTH_MAX = 40;
 
-const unproven = () => h('a', { href: link('verification') }, 'as reported by a node');
+/** The words of the command line. */
+const unproven = () => h('a', { href: link('verification') }, 'not verified');
 
 /** "fee of 20 from alice to dave", as on the command line. @type {(movement: Movement, names: Names) => Content} */
 const words = ({ kind, from, to, amount }, names) => [

@@ -55,7 +55,7 @@ export const verification = {
         h(
           'p',
           null,
-          'Nothing proves that a list of past transactions is complete. It is marked “as reported by a node”: the node could leave some out. Open a transaction to verify it.',
+          'Nothing proves that a list of past transactions is complete. It is marked “as reported by a node”: the node could leave some out. Open a transaction to verify it. No proof covers movements, so they are marked “not verified”.',
         ),
         h(
           'p',
