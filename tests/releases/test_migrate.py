@@ -222,6 +222,10 @@ class Migration(unittest.TestCase):
         ids = [later, old["transactions"][6]["id"], old["transactions"][5]["id"]]
         self.assert_same({"verified": True, "transactions": [{"id": id} for id in ids]}, program(line))
         self.assert_python_reads(self.client("new/node0"), old, ids)
+        for options, count in (("", old["height"] + 1), ("--space notes --key hello", len(ids))):
+            events = map(json.loads, program.spawn(f"events --from 1 {options} --dir new").stdout)
+            blocks = (one for one in events if one.get("kind", "block") == "block")
+            self.assertEqual([one.get("verified", one) for one in islice(blocks, count)], [True] * count)
         genesis = (program.folder / "new/genesis.json").read_text()
         given = json.dumps({"url": program.url("new/node0"), "genesis": genesis, "old": old, "ids": ids})
         subprocess.run(["node", RELEASES / "past.mjs"], input=given, text=True, check=True, timeout=3 * TIMEOUT_SECONDS)
