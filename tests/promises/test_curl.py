@@ -74,9 +74,8 @@ class Curl(Scene):
         signed = self.sign("bob alice 1 --reference A")
         nonce = self.account("bob")["next_nonce"]
         first = place(self.post(signed))
-        self.assert_has(self.post(signed), status="committed", repeated=True, first=first, **first)
-        # Python's sender of release 0.1.7 polls like this, and would take its own payment for a repeat.
-        self.assert_has(self.post([signed], "")[0], status="committed", repeated=None)
+        for answer in (self.post(signed), *self.post([signed], "")):
+            self.assert_has(answer, status="committed", repeated=True, first=first, **first)
         for operations, repeated in (("1", True), ("2", False), ("1 --memo more", False)):
             line, facts = f"bob alice {operations} --reference A", {"repeated": repeated, "first": first}
             stale = self.sign(f"{line} --nonce {nonce} --last-valid 999999")

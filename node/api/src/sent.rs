@@ -68,6 +68,11 @@ impl SentTransaction {
             TransactionStatus::Committed(committed) => {
                 let mut found = self.in_block(node, committed);
                 self.word_if_resent(&mut found);
+                if found.status == TransactionStatusKind::Committed {
+                    let (id, height) = (self.id, committed.height);
+                    found.repeated = Some(!self.is_accepted);
+                    found.first = (!self.is_accepted).then_some(FirstTransaction { id, height });
+                }
                 (StatusCode::OK, found)
             }
             TransactionStatus::Undecided { why, .. }
@@ -132,17 +137,6 @@ impl SentTransaction {
         match self.status {
             TransactionStatus::Committed(committed) => Some(committed),
             _ => None,
-        }
-    }
-
-    /// Adds what only the answer to `?wait=` says. Without `?wait=`, the senders of release 0.1.7
-    /// expect the block's code in `code`, and post the same bytes again to poll for their result.
-    pub fn complete_awaited(&self, answer: &mut TransactionAnswer) {
-        answer.code = answer.facts.failure.clone().or(answer.code.take());
-        if let (TransactionStatusKind::Committed, Some(height)) = (answer.status, answer.height) {
-            let id = self.id;
-            answer.repeated = Some(!self.is_accepted);
-            answer.first = (!self.is_accepted).then_some(FirstTransaction { id, height });
         }
     }
 }

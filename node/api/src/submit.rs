@@ -124,12 +124,11 @@ pub(super) async fn submit(
     let mut answers = answers_for(&api, &client, &all).await?;
     if wait.is_some() {
         for (sent, (_, answer)) in all.iter().zip(&mut answers) {
-            if let Ok(sent) = sent {
-                if is_single {
-                    add_details(&api, &client, sent, answer).await;
-                }
-                sent.complete_awaited(answer);
+            if is_single && let Ok(sent) = sent {
+                add_details(&api, &client, sent, answer).await;
             }
+            // Without `wait`, the senders of release 0.1.7 expect the block's code here.
+            answer.code = answer.facts.failure.clone().or(answer.code.take());
             answer.elapsed_ms = Some(transactions::elapsed_ms(started));
         }
     }
