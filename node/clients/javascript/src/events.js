@@ -10,12 +10,12 @@ import { escape, query } from './http.js';
 import { readIdentity } from './identity.js';
 import { lacksPath, withPaths } from './inclusion.js';
 import { asRequest, checkOptions, spaceName } from './input.js';
-import { headAfter, readPosition, wentBack } from './position.js';
+import { headAfter, positionOf, readPosition, wentBack } from './position.js';
 
 /** @import { Asked, BlockEvent, NodeEvent } from './block-event.js' */
 /** @import { Client } from './client.js' */
 /** @import { Endpoint } from './endpoint.js' */
-/** @import { After, SeenBlock } from './position.js' */
+/** @import { After, Position, SeenBlock } from './position.js' */
 /** @import { Reads } from './reads.js' */
 
 /**
@@ -53,13 +53,15 @@ const isLasting = ({ code, details }) => LASTING.test(code) || isDenied(code) ||
  * @param {EventOptions} options
  * @param {AbortSignal} signal
  * @param {(event: BlockEvent | NodeEvent) => Promise<T>} derive
+ * @param {(position: Position) => unknown} [onStart] gets the position of a stream that begins now
  * @returns {AsyncGenerator<T, void>}
  */
-export async function* follow(client, reads, options, signal, derive) {
+export async function* follow(client, reads, options, signal, derive, onStart) {
   checkOptions(options, ['from', 'after', 'account', 'space', 'key', 'details', 'failed', 'maxAge', 'signal']);
   const follower = asRequest(() => new Follower(client, reads, options, signal));
   try {
-    await follower.begin(options);
+    const start = await follower.begin(options);
+    if (start?.height && !signal.aborted) await onStart?.(positionOf(start));
     while (!signal.aborted) {
       const connection = await follower.connect();
       if (!connection || !(yield* follower.read(connection, derive))) await pause(RETRY_MS, signal);
@@ -113,11 +115,12 @@ class Follower {
     this.#hasOnlyHeight = from != null && this.#next !== continued && !(SEEN_NOTHING in options);
   }
 
-  /** Finds the start of a stream that begins now. @param {EventOptions} options */
+  /** Finds the start of a stream that begins now, and returns the block before it. @param {EventOptions} options */
   async begin({ from, maxAge }) {
-    if (from != null || this.#seen) return;
+    if (from != null || this.#seen) return undefined;
     const newest = await this.#reads.present({ maxAge }, this.#lifetime);
     [this.#seen, this.#next] = [newest, newest.height + 1];
+    return newest;
   }
 
   /** Connects to the first node that can continue. Null if it is worth trying again. @returns {Promise<Connection | null>} */

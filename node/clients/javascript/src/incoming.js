@@ -50,7 +50,9 @@ export async function* followPayments(client, reads, { account, after, options }
     const handled = event.height === start?.block.height ? start?.payment : undefined;
     return { position: handled ? null : event.position, payments: await paymentsIn(event, address, handled) };
   };
-  for await (const { position, payments } of follow(client, reads, { account: address, maxAge, ...(start ? { after } : { from }) }, signal, derive)) {
+  const selection = { account: address, maxAge, ...(start ? { after } : { from }) };
+  // `onPosition` also gets the start, so that an app which fails at its first payment does not begin after it the next time.
+  for await (const { position, payments } of follow(client, reads, selection, signal, derive, onPosition)) {
     if (payments.length === 0 && position && !signal.aborted) await onPosition?.(position);
     yield* payments;
   }

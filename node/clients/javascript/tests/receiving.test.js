@@ -56,9 +56,23 @@ test('a quiet account gets positions, and no earlier payment', async () => {
   const { promise, resolve } = Promise.withResolvers();
   await using payments = client.payments(other.address, null, { onPosition: resolve });
   const [next, position] = [payments.next(), await promise];
-  assert.ok(parseInt(position) > last.height);
+  assert.ok(parseInt(position) >= last.height);
   const { id } = await client.sender(alice).send({ kind: 'transfer', to: other.address, amount: 4 });
   assert.deepEqual([(await next).value.id, (await take(client.payments(other.address, position), 1))[0].id], [id, id]);
+});
+
+test('a stream that begins now reports its start, so that an app which fails at its first payment gets it again', async (t) => {
+  const { address } = await Key.create();
+  let saved, sent;
+  // An empty block could bring a position by chance.
+  alterEvents(t, ({ details }) => (details?.length === 0 ? null : true));
+  const withoutEmptyBlocks = globalThis.fetch;
+  interceptFetch(t, async (url, options) => {
+    if (url.includes('/v1/events')) sent ??= await client.sender(alice).send({ kind: 'transfer', to: address, amount: 1 });
+    return withoutEmptyBlocks(url, options);
+  });
+  await take(client.payments(address, null, { onPosition: (position) => (saved = position) }), 1);
+  assert.equal((await take(client.payments(address, saved), 1))[0].id, sent.id);
 });
 
 test('a stream that begins now refuses an old block, and takes no word for its height', async (t) => {

@@ -2,7 +2,7 @@ import { connect } from './event-source.js';
 import type { BlockEvent, NodeEvent } from './block-event.js';
 import type { Client } from './client.js';
 import type { Endpoint } from './endpoint.js';
-import type { After, SeenBlock } from './position.js';
+import type { After, Position, SeenBlock } from './position.js';
 import type { Reads } from './reads.js';
 export type EventOptions = {
     /**
@@ -51,7 +51,7 @@ export type Connection = {
 /** @import { Asked, BlockEvent, NodeEvent } from './block-event.js' */
 /** @import { Client } from './client.js' */
 /** @import { Endpoint } from './endpoint.js' */
-/** @import { After, SeenBlock } from './position.js' */
+/** @import { After, Position, SeenBlock } from './position.js' */
 /** @import { Reads } from './reads.js' */
 /**
  * @typedef {object} EventOptions
@@ -78,6 +78,7 @@ export declare const SEEN_NOTHING: unique symbol;
  * @param {EventOptions} options
  * @param {AbortSignal} signal
  * @param {(event: BlockEvent | NodeEvent) => Promise<T>} derive
+ * @param {(position: Position) => unknown} [onStart] gets the position of a stream that begins now
  * @returns {AsyncGenerator<T, void>}
  */
-export declare function follow<T>(client: Client, reads: Reads, options: EventOptions, signal: AbortSignal, derive: (event: BlockEvent | NodeEvent) => Promise<T>): AsyncGenerator<T, void>;
+export declare function follow<T>(client: Client, reads: Reads, options: EventOptions, signal: AbortSignal, derive: (event: BlockEvent | NodeEvent) => Promise<T>, onStart?: (position: Position) => unknown): AsyncGenerator<T, void>;
