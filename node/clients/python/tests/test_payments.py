@@ -86,6 +86,10 @@ class Payments(unittest.TestCase):
         undone = self.payments[0].position.replace(event.hash, "ab" * 32)
         self.assertRaisesRegex(Error, "chain_went_back", next, self.client.payments(self.shop, undone))
 
+    def test_a_saved_position_replaces_the_first_height(self):
+        saved = self.payments[0].position
+        self.assertEqual(next(self.client.payments(self.shop, saved, start=self.start)), self.payments[1])
+
     def test_a_quiet_account_gets_positions(self):
         quiet, positions = SecretKey.create().address, []
 

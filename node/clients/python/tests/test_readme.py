@@ -59,4 +59,4 @@ class Examples(unittest.TestCase):
         for amount in (1, 2):
             sender.transfer(bob, amount, reference=f"INV-{amount}")
             run_until("it has the payment", lambda count=amount: len(rows("paid")) >= count)
-        self.assertEqual(rows("paid"), [(alice.address, 1, "INV-1"), (alice.address, 2, "INV-2")])
+        self.assertEqual(rows("paid"), [(alice.address, 1, "INV-1", True), (alice.address, 2, "INV-2", True)])

@@ -449,7 +449,8 @@ class Client(Reader):
         """
         account = checked(Address, account, "the account")
         self._require_trust()
-        begin = self._start_of(after, start)
+        # An app makes the same call at its first start and at each restart.
+        begin = self._start_of(after, start if after is None else None)
 
         def items_of(event: BlockEvent) -> Sequence[Payment | Passed]:
             return payments_in(event, account, begin, self._may_believe)
