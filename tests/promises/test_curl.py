@@ -111,6 +111,12 @@ class Curl(Scene):
         self.assertEqual([one["id"] for one in answers if one["height"]], [one["id"] for one in signed])
         self.assert_has(answers[3], repeated=True, first=place(answers[0]))
 
+    def test_only_a_failure_with_a_height_is_final(self) -> None:
+        nonce = self.account("carol")["next_nonce"]
+        first, second = (self.sign(f"carol alice 1 --nonce {at} --last-valid 999999") for at in (nonce, nonce + 1))
+        self.assert_has(self.post([second])[0], status="failed", failure="future_nonce", height=None)
+        self.assertEqual([one["status"] for one in self.post([first, second])], ["committed"] * 2)
+
     def test_a_single_failure_has_its_details_and_its_proof(self) -> None:
         signed = self.sign("alice bob 99999999")
         answer = self.post(signed, "wait=30&proof=true")
