@@ -10,6 +10,7 @@ class Promise(Enum):
     FINAL = '"Failed" is final'
     TWO = "Two identical payments are separate transactions"
     REFERENCE = "A reference is applied once, and a retry returns the first result"
+    RECEIVE = "An app receives each incoming payment once, and in order"
     REPEAT = "The repeat of an undecided call takes its transaction over"
     SLIP = "Nothing is signed for hex that nobody knows, or for an amount with two readings"
     CURRENT = "A read of the present is current, or fails"

@@ -25,6 +25,7 @@ import injected_faults  # noqa: F401
 import invoices  # noqa: F401
 import lists  # noqa: F401
 import proofs  # noqa: F401
+import receiving  # noqa: F401
 import relays  # noqa: F401
 import repeats  # noqa: F401
 import restoring  # noqa: F401
