@@ -20,10 +20,6 @@ use crate::{
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// How the message of a [`TransactionError::Malformed`] begins if another key signs for the account.
-pub const WRONG_KEY: &str = "its key does not sign for the account";
-pub use crate::protocol::NEEDS_PROTOCOL_10;
-
 impl Members {
     /// The keys of all peers, or `None` if the chain is open. A validator is one from the block
     /// that approves it to the last block that it votes on.
@@ -80,8 +76,8 @@ pub(super) fn check_key(
         Some(key) => format!("has been replaced by {}", key.to_bech32()),
     };
     let account = transaction.sender().to_bech32();
-    let message = format!("{WRONG_KEY} {account}, whose first key {whose}");
-    Err(TransactionError::Malformed(message))
+    let message = format!("{account}, whose first key {whose}");
+    Err(TransactionError::WrongKey(message))
 }
 
 impl State {

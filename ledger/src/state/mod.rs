@@ -325,7 +325,7 @@ fn check_limits(
         let meaning = operation.meaning();
         if let Some(needs) = meaning.missing_protocol(&rules) {
             let message = format!("{needs}, and the chain uses {}", rules.version);
-            return Err(TransactionError::Malformed(message));
+            return Err(TransactionError::NeedsProtocol(message));
         }
         if let Meaning::Program { program, action } = meaning {
             action.check(program, index)?;

@@ -189,6 +189,12 @@ pub enum TransactionError {
     ReportNotAlone,
     #[error("the signature does not match the sender's key and the transaction")]
     InvalidSignature,
+    /// Another key signs for the account. The text names the account, and what became of its key.
+    #[error("not a valid transaction: its key does not sign for the account {0}")]
+    WrongKey(String),
+    /// An operation needs a later protocol than that of the chain.
+    #[error("not a valid transaction: {0}")]
+    NeedsProtocol(String),
     #[error("not a valid transaction: {0}")]
     Malformed(String),
 }

@@ -6,14 +6,14 @@ use ledger::{
     keys::SecretKey,
     meaning::Meaning,
     members::NetworkChange,
-    state::{
-        Code, Execution, State,
-        access::{LaterAccess, NEEDS_PROTOCOL_10, WRONG_KEY},
-    },
+    protocol::NEEDS_PROTOCOL_10,
+    state::{Code, Execution, State, access::LaterAccess},
     transaction::{Operation, Transaction, VerifiedTransaction},
     units::{Amount, Height, Nonce},
     untrusted::Untrusted,
 };
+
+const WRONG_KEY: &str = "its key does not sign for the account";
 
 /// The validators are 1 to 4. The accounts 20 and 21 have money.
 pub fn start(protocol_version: u32) -> State {

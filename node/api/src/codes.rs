@@ -5,9 +5,6 @@
 use crate::handle::{DropCause, Refusal};
 use axum::http::StatusCode;
 use ledger::{
-    program::NEEDS_PROTOCOL,
-    protocol::NEEDS_PROTOCOL_11,
-    state::access::{NEEDS_PROTOCOL_10, WRONG_KEY},
     state::{Code, Inadmissible, Outcome},
     transaction::TransactionError,
     upgrade::UpgradeError,
@@ -187,22 +184,16 @@ pub(super) fn transaction(error: &TransactionError) -> ErrorCode {
             "invalid_signature",
             "sign exactly these bytes with the sender's key",
         ),
-        TransactionError::Malformed(why) if why.starts_with(WRONG_KEY) => code(
+        TransactionError::WrongKey(_) => code(
             StatusCode::CONFLICT,
             "wrong_key",
             "sign with the account's present key; `tintype keys account KEY ACCOUNT` says which account a key signs for",
         ),
-        TransactionError::Malformed(why)
-            if [NEEDS_PROTOCOL, NEEDS_PROTOCOL_10, NEEDS_PROTOCOL_11]
-                .iter()
-                .any(|needs| why.starts_with(needs)) =>
-        {
-            code(
-                StatusCode::BAD_REQUEST,
-                "malformed",
-                "the validators can approve it with `tintype tx upgrade`",
-            )
-        }
+        TransactionError::NeedsProtocol(_) => code(
+            StatusCode::BAD_REQUEST,
+            "malformed",
+            "the validators can approve it with `tintype tx upgrade`",
+        ),
         TransactionError::Malformed(_) => code(
             StatusCode::BAD_REQUEST,
             "malformed",

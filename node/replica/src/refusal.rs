@@ -1,11 +1,6 @@
 //! Why a node does not accept a transaction.
 
-use ledger::{
-    hash::TxId,
-    state::{Inadmissible, access::WRONG_KEY},
-    transaction::TransactionError,
-    units::Nonce,
-};
+use ledger::{hash::TxId, state::Inadmissible, transaction::TransactionError, units::Nonce};
 
 /// For each transaction its id, or why it was refused.
 pub type Answers = Vec<Result<TxId, Refusal>>;
@@ -114,9 +109,7 @@ impl From<&Refusal> for DropCause {
                 match error {
                     TransactionError::TooLarge { .. } => Self::TooLarge,
                     TransactionError::OperationCount { .. } => Self::OperationCount,
-                    TransactionError::Malformed(why) if why.starts_with(WRONG_KEY) => {
-                        Self::WrongKey
-                    }
+                    TransactionError::WrongKey(_) => Self::WrongKey,
                     _ => Self::OutOfBounds,
                 }
             }

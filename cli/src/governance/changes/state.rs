@@ -17,10 +17,10 @@ use ledger::{
     genesis::{Genesis, Parameters},
     hash::Address,
     members::NetworkChange,
-    protocol::{NEEDS_PROTOCOL_11, NEWEST, Rules},
+    protocol::{NEEDS_PROTOCOL_10, NEEDS_PROTOCOL_11, NEWEST, Rules},
     state::{
         ValidatorNames,
-        access::{NEEDS_PROTOCOL_10, NetworkApprovals},
+        access::NetworkApprovals,
         entries::{Approval, Approvals, Entry, Key, Record, ValidatorSets},
         reserved::{self, ApprovedChanges, ApprovedFees, GivenNames, ReservedRecord},
         tree::Prefix,
