@@ -79,6 +79,18 @@ async function events({ start, until, after, account, seconds }) {
   return { blocks };
 }
 
+async function payments({ account, position, limit, seconds }) {
+  const found = [];
+  try {
+    for await (const payment of client.payments(account, position, { signal: AbortSignal.timeout(seconds * 1000) })) {
+      if (found.push(payment) === limit) break;
+    }
+  } catch (error) {
+    return { ...failure(error), payments: found };
+  }
+  return { payments: found };
+}
+
 async function skip({ seconds }) {
   const now = Date.now;
   Date.now = () => now() + seconds * 1000;
@@ -104,6 +116,7 @@ function answer(request) {
     total: () => client.query(request.program, 'total'),
     receipt: async () => ({ receipt: await client.receipt(name) }),
     events: () => events(request),
+    payments: () => payments(request),
   }[request.do]();
 }
 

@@ -7,6 +7,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import asdict, is_dataclass
 from functools import cache
+from itertools import islice
 from typing import Any
 
 import tintype
@@ -48,6 +49,16 @@ def events(start: int, until: int, after: Any, account: str | None, blocks: list
                 blocks.append(event)
                 if event.height >= until:
                     return
+
+
+def payments(account: str, position: str, limit: int) -> Any:
+    found: list[Any] = []
+    try:
+        with client.payments(account, position) as stream:
+            found.extend(asdict(one) | {"from": one.from_} for one in islice(stream, limit))
+    except tintype.Error as error:
+        return failure(error) | {"payments": found}
+    return {"payments": found}
 
 
 def statement(account: str, *period: Any) -> Any:
@@ -98,6 +109,8 @@ def answer(request: Any) -> Any:
             return client.query(request["program"], "total")
         case "receipt":
             return {"receipt": client.receipt(name)}
+        case "payments":
+            return payments(request["account"], request["position"], request["limit"])
         case "events":
             blocks: list[Any] = []
             try:

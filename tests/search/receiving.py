@@ -98,9 +98,7 @@ def receive(world: World) -> None:
         payouts = {one.height for one in true_payments(chain, cursor.account) if one.kind == "payout"}
         heights = {height, truth[len(said)].height}
         needs_movements = answer.get("error", {}).get("code") == "incomplete" and heights & payouts
-        able = [node for node in before & sources() if not (needs_movements and may_lack_movements(world, node, height))]
+        able = before & sources()
+        if needs_movements:
+            able = {node for node in able if height >= world.first_block and not node.backfills()}
         expect(not able, Promise.RECEIVE, f"{user.name} stops after {len(said)} payments: {answer.get('error')}")
-
-
-def may_lack_movements(world: World, node: Node, height: int) -> bool:
-    return node.backfills() or height < world.first_block

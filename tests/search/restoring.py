@@ -351,7 +351,8 @@ def go_on(world: World) -> None:
     """Forgets what belongs to the old chain, and waits for the restored one."""
     for order in world.orders.all:
         order.accepted, order.signed = {}, None
-    world.kept = {name: value for name, value in world.kept.items() if name in ("position", "receiving", "mirror", "proofs")}
+    lasting = ("position", "receiving", "mirror", "proofs")
+    world.kept = {name: value for name, value in world.kept.items() if name in lasting}
     world.settle()
     wait(Promise.LIVE, "all validators vote", lambda: not any(node.is_silent() for node in world.net.nodes))
     judge_members(world)

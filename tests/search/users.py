@@ -13,7 +13,10 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from itertools import islice
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any, Protocol, cast
@@ -150,6 +153,8 @@ class CommandLine:
             return self._send(**request)
         if do == "events":
             return self._events(**request)
+        if do == "payments":
+            return self._payments(**request)
         words = self._query(do, request) + [
             word for name in ("height", "before", "max-age") if name in request for word in (f"--{name}", request[name])
         ]
@@ -240,20 +245,29 @@ class CommandLine:
     def _events(self, start: int, until: int, seconds: int, after: Any = None, account: str | None = None) -> Any:
         place = ["--after", "{height}:{hash}:{time}".format(**after)] if after else ["--from", start]
         place += ["--account", account] if account else []
-        line = [str(word) for word in (self.program.binary, "--json", *self.place, "events", *place)]
         blocks: list[Any] = []
-        with subprocess.Popen(
-            ["timeout", str(seconds), *line], env=self.program.env, stdout=subprocess.PIPE
-        ) as process:
-            for text in process.stdout or ():
-                if "error" in (event := json.loads(text)):
+        with self._stream(seconds, *place) as events:
+            for event in events:
+                if "error" in event:
                     return {"blocks": blocks, **event}
                 if event["kind"] == "block" and (event["transactions"] or not account):
                     blocks.append(event | {"transaction_ids": event["transactions"]})
                     if event["height"] >= until:
                         break
-            process.terminate()
         return {"blocks": blocks}
+
+    def _payments(self, account: str, position: str, limit: int, seconds: int) -> Any:
+        with self._stream(seconds, "--payments", "--account", account, "--after", position) as events:
+            found = list(islice((event for event in events if event.get("kind") != "position"), limit))
+        failure = found.pop() if found and "error" in found[-1] else {}
+        return {"payments": found, **failure}
+
+    @contextmanager
+    def _stream(self, seconds: int, *options: object) -> Iterator[Iterator[Any]]:
+        line = ["timeout", seconds, self.program.binary, "--json", *self.place, "events", *options]
+        with subprocess.Popen(list(map(str, line)), env=self.program.env, stdout=subprocess.PIPE) as process:
+            yield map(json.loads, process.stdout or ())
+            process.terminate()
 
 
 def user_of(name: str, net: Network, folder: Path, urls: list[str]) -> User:

@@ -5,7 +5,9 @@
     reason = "only the search runs it, and reads its output"
 )]
 
-use client::{Client, Error, Follower, Options, ProofChecker, Result, Sender, api, paths};
+use client::{
+    Client, Error, Follower, Options, PaymentEvent, ProofChecker, Result, Sender, api, paths,
+};
 use ledger::{
     codec,
     genesis::Genesis,
@@ -41,6 +43,7 @@ struct Request {
     start: Height,
     until: Height,
     after: Option<Value>,
+    position: String,
     /// The first and the last height or time of a statement.
     period: (Option<String>, Option<String>),
 }
@@ -77,6 +80,7 @@ fn main() {
                 .iter()
                 .map(|order| request.send(&mut sender, genesis.as_ref(), &nodes, order))
                 .collect(),
+            "payments" => request.receive(genesis.clone(), &nodes),
             "events" => request.follow(genesis.as_ref(), &nodes),
             _ => client::from_any_node(nodes.clone(), |node| {
                 request.read(&ProofChecker::new(genesis.clone(), node), node, &nodes)
@@ -180,6 +184,29 @@ impl Request {
         let followed = follower.details(true).run(|| nodes.to_vec(), on_event);
         let mut document = followed.map_or_else(failure, |()| json!({}));
         document["blocks"] = blocks.into();
+        document
+    }
+
+    fn receive(&self, genesis: Option<Genesis>, nodes: &[Client]) -> Value {
+        let checker = ProofChecker::new(genesis, nodes.first().expect("a node"));
+        let account = self.account.as_ref().and_then(|text| text.parse().ok());
+        let position = self.position.parse().expect("a position");
+        let mut payments = Vec::new();
+        let on_event = |event| {
+            if let PaymentEvent::Payment(payment) = event {
+                payments.push(json!(payment));
+            }
+            if payments.len() < self.limit {
+                ControlFlow::Continue(())
+            } else {
+                ControlFlow::Break(())
+            }
+        };
+        let received = Follower::new(&checker, Some(position)).and_then(|mut follower| {
+            follower.payments(account.expect("an address"), || nodes.to_vec(), on_event)
+        });
+        let mut document = received.map_or_else(failure, |()| json!({}));
+        document["payments"] = payments.into();
         document
     }
 
