@@ -18,7 +18,6 @@ from .answers import (
 )
 from .client import Client
 from .errors import (
-    BlocksUndoneWarning,
     Error,
     InputError,
     NotVerifiedError,
@@ -99,7 +98,6 @@ __all__ = [
     "AsyncStream",
     "Block",
     "BlockEvent",
-    "BlocksUndoneWarning",
     "Call",
     "CallResult",
     "ChangeParameters",

@@ -77,7 +77,3 @@ def error_from(document: object, status: int) -> Error:
     if isinstance(searched, int) and searched > 1:
         details["complete"] = False
     return kind(code, message, help, details)
-
-
-class BlocksUndoneWarning(UserWarning):
-    """Never issued: such a stream raises `chain_went_back`. An app's warning filters may name this class."""
