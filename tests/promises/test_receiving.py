@@ -116,6 +116,11 @@ class Payments(Streams):
         to_program = self.lines(f"--payments --account {program} --from {self.height} --dir a")
         self.assertEqual([(one["amount"], one["verified"]) for one in islice(to_program, 2)], [(4, True)] * 2)
 
+    def test_a_stream_that_begins_now_reports_its_position_before_any_event(self) -> None:
+        with self.lying(lambda event: event.update(height="x")) as url:
+            first = next(self.lines(f"--payments --account {self.bob} --dir a --node {url}"))
+        self.assertEqual(first.get("kind"), "position", first)
+
     def test_the_position_of_a_payment_repeats_its_block(self) -> None:
         position = f"{self.event['position']}:0:0"
         self.assert_has(json.loads(self.first_data(f"after={position}")), position=self.event["position"])

@@ -45,6 +45,8 @@ pub struct Follower {
     seen: Option<SeenBlock>,
     /// Only the height of the block before `next` is known, and no block has come yet.
     has_only_height: bool,
+    /// The caller has given no start, and has not been told the position yet.
+    begins_now: bool,
     /// The last payment that was handled. Its block may have further ones.
     last_payment: Option<EventPosition>,
     selection: EventSelection,
@@ -76,6 +78,7 @@ impl Follower {
             next: first,
             seen: None,
             has_only_height: true,
+            begins_now: false,
             last_payment: None,
             selection: EventSelection::ALL_BLOCKS,
             checker: None,
@@ -106,6 +109,7 @@ impl Follower {
         };
         Self {
             next: position.next_height(),
+            begins_now: false,
             last_payment: position.payment.is_some().then_some(position),
             ..Self::after_block(seen)
         }
@@ -115,6 +119,7 @@ impl Follower {
         Self {
             seen: Some(seen),
             has_only_height: false,
+            begins_now: true,
             ..Self::from_height(seen.height.next())
         }
     }

@@ -48,7 +48,8 @@ pub struct IncomingPayment {
 pub enum PaymentEvent {
     Payment(Box<IncomingPayment>),
     /// There was no further payment up to here. Save it like the position of a payment, or a quiet
-    /// account cannot continue after the nodes have pruned old blocks.
+    /// account cannot continue after the nodes have pruned old blocks. A follower that begins now
+    /// reports its position first.
     Position(EventPosition),
 }
 
@@ -77,6 +78,13 @@ impl Follower {
             account: Some(account),
             ..EventSelection::ALL_BLOCKS
         };
+        // An app that fails at its first payment must not begin after it the next time.
+        if std::mem::take(&mut self.begins_now)
+            && let Some(start) = self.position()
+            && on_event(PaymentEvent::Position(start)).is_break()
+        {
+            return Ok(());
+        }
         let mut last = self.last_payment;
         let mut has_stopped_in_block = false;
         let followed = self.try_run(nodes, |event| {
