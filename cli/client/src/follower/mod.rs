@@ -205,7 +205,8 @@ impl Follower {
     ///
     /// # Errors
     /// [`WENT_BACK_CODE`](crate::WENT_BACK_CODE). If no node is left that may still continue:
-    /// `verification_failed`, `unverified`, `bad_answer`, or a refusal such as `pruned`.
+    /// `verification_failed`, `unverified`, `bad_answer`, or a refusal such as `pruned`. After such
+    /// an answer, nodes that are down get a minute to return.
     pub fn run(
         &mut self,
         nodes: impl FnMut() -> Vec<Client>,

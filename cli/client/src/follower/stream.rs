@@ -13,10 +13,16 @@ use ledger::{
 };
 use serde::Deserialize;
 use serde_json::json;
-use std::{collections::VecDeque, ops::ControlFlow, time::Duration};
+use std::{
+    collections::VecDeque,
+    ops::ControlFlow,
+    time::{Duration, Instant},
+};
 
 /// The pause after every node was tried.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
+/// How long to wait for the nodes that do not answer, if another one refuses the next block.
+const REFUSED_WAIT: Duration = Duration::from_secs(if cfg!(test) { 1 } else { 60 });
 
 /// Why the stream of one node has ended.
 enum StreamEnd {
@@ -37,7 +43,9 @@ impl Follower {
         mut nodes: impl FnMut() -> Vec<Client>,
         mut on_event: impl FnMut(Event) -> Result<ControlFlow<()>>,
     ) -> Result {
+        let mut refused_since: Option<Instant> = None;
         loop {
+            let first = self.next;
             let listed = nodes();
             let refreshes = self.refreshes_nodes;
             let has_choice = refreshes || listed.len() > 1;
@@ -64,8 +72,11 @@ impl Follower {
                     Ok(StreamEnd::Closed) | Err(_) => {}
                 }
             }
+            let is_stuck = self.next == first && !refusals.is_empty();
+            refused_since = is_stuck.then(|| refused_since.unwrap_or_else(Instant::now));
+            let has_waited = refused_since.is_some_and(|since| since.elapsed() >= REFUSED_WAIT);
             // One node may lack old blocks that others still have.
-            if refusals.len() == attempts {
+            if refusals.len() == attempts || has_waited {
                 let is_false_answer = |error: &Error| error.kind == ErrorKind::NotVerified;
                 let refusal = refusals.into_iter().max_by_key(is_false_answer);
                 return refusal.map_or(Ok(()), Err);

@@ -91,6 +91,25 @@ fn an_unreadable_event_is_an_error_and_an_unknown_kind_is_not() {
 }
 
 #[test]
+fn a_node_that_stays_down_does_not_hide_the_error_of_another() {
+    let faulty = node(|target, _| match target {
+        "/v1/status" => ok(&status(8, 8, 80)),
+        _ => page(200, "data: {\n\n"),
+    });
+    let down = node(|_, _| String::new());
+    let mut follower = Follower::after_head(&faulty).unwrap();
+    let mut rounds = 0;
+    let nodes = || {
+        rounds += 1;
+        assert!(rounds < 10, "the follower waits for ever");
+        vec![faulty.clone(), down.clone()]
+    };
+    let followed = follower.run(nodes, |event| panic!("{event:?}"));
+    assert_eq!(followed.unwrap_err().code, "bad_answer");
+    assert!(rounds > 1, "the other node had no time to return");
+}
+
+#[test]
 fn payments_need_a_checker() {
     let mut follower = Follower::from_height(ledger::units::Height(1));
     let account = ledger::hash::Address([2; 32]);
