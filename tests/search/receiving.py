@@ -34,7 +34,8 @@ class Cursor(NamedTuple):
 def true_payments(chain: Chain, account: str) -> list[Payment]:
     """A transaction's transfers come first, and then one sum for each program that pays out."""
     lines = [line for line in true_lines(chain, account, range(1, chain.height + 1)) if line.change > 0]
-    transfers, payouts = [], {}
+    transfers = []
+    payouts: dict[tuple[str, str | None], tuple[tuple[int, int], Payment]] = {}
     for line in lines:
         kind, payer = line.movement.kind, line.movement.sender
         payment = Payment(line.height, line.id, kind, payer, line.change, line.reference, line.memo)

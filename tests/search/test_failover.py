@@ -341,6 +341,19 @@ class OtherPlaces(Users):
             with self.subTest(name):
                 task.result()
 
+    def test_a_library_uses_a_seeded_key_only_on_loopback(self):
+        [host] = self.enterContext(network(["host"]))
+        program = host.program(binary())
+        url = program("testnet --detach --validators 1 --seed shop")["nodes"][0]["http"]
+        self.make_desk(program)
+        key = program.folder / "testnet/keys/alice"
+        for name in LIBRARIES:
+            with self.subTest(name):
+                [sent] = pay(self.user(name, [url], program=program), key, new_address())
+                self.assert_has(sent, status="committed")
+                refused = pay(self.user(name, [url, "https://192.0.2.1"], program=program), key, new_address())
+                self.assertEqual((refused[0] if name == "rust" else refused)["error"]["code"], "seeded_key")
+
     def test_an_ipv6_address_without_a_port(self):
         [host] = self.enterContext(network(["host"]))
         program, account = host.program(binary()), new_address()

@@ -75,7 +75,9 @@ pub use records::{SpaceRecords, get_first_records, get_records};
 pub use references::{get_reference, get_unit};
 #[doc(inline)]
 pub use saved_proof::{AnswerTrust, VerifiedAnswer, verify_answer};
-pub use sender::{NEW_ADDRESS_CODE, Options, SendProgress, Sender, forget_note};
+pub use sender::{
+    NEW_ADDRESS_CODE, Options, SEEDED_KEY_MARK, SendProgress, Sender, forget_note, is_seeded_key,
+};
 pub use statement::{ProvenParts, STATEMENT_LINES_MAX, Statement, StatementLine, get_statement};
 pub use transaction::{FoundTransaction, get_transaction};
 pub use trust_path::TrustPath;

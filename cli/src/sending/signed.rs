@@ -37,7 +37,7 @@ pub fn sign_offline(
         // The folder's keys may be among the recipients.
         let in_folder = seeded::keys(context.dir.files());
         let mut keys = in_folder.iter().map(|(_, key)| key).chain([key]);
-        if let Some(key) = keys.find(|key| seeded::is_key(key)) {
+        if let Some(key) = keys.find(|key| client::is_seeded_key(key)) {
             return Err(
                 seeded::refusal(key, "--chain-id names another chain than its testnet")
                     .help("sign with your own key, and with a --dir that has no key from a seed"),

@@ -2,19 +2,21 @@
 //!
 //! Two marks say what is public. Neither can be lost in a copy, an export or another file format:
 //!
-//! - The 32 secret bytes of such a key begin with [`KEY_MARK`]. The key is accepted only in a folder
-//!   whose chain is local, see [`check_key`], and never as a node's key.
+//! - The 32 secret bytes of such a key begin with [`SEEDED_KEY_MARK`]. The key is accepted only in a
+//!   folder whose chain is local, see [`check_key`], and never as a node's key. The senders of the
+//!   libraries use it only with nodes on loopback.
 //! - The name of a chain that begins with such keys ends with [`CHAIN_MARK`], so its id covers the
 //!   mark. Its nodes listen only on loopback addresses, see [`check_listening`].
 //!
 //! The keys of nodes and the chain id stay random. So two testnets with one seed are different
 //! chains, and a transaction of one is invalid on the other.
 //!
-//! An address shows no mark. Nothing here stops a payment to one that was pasted, a library that
-//! signs with such a key, a proxy in front of a node, or a restore from an archive.
+//! An address shows no mark. Nothing here stops a payment to one that was pasted, a proxy in front
+//! of a node, or a restore from an archive.
 
 use super::{LocalNode, Testnet};
 use crate::failure::{Failure, Result};
+use client::{SEEDED_KEY_MARK, is_seeded_key};
 use ledger::{genesis::Genesis, keys::SecretKey};
 use node::config::{Config, NodeDir, import_key, remotes_file};
 use sha2::{Digest, Sha256};
@@ -23,8 +25,6 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// A random key begins like this with a probability of 2^-128.
-const KEY_MARK: &[u8; 16] = b"tintype testnet!";
 const CHAIN_MARK: &str = "+seeded";
 
 /// The key of an account. Tests rely on the addresses, so this function must never change.
@@ -32,26 +32,26 @@ pub fn key(seed: &str, name: &str) -> SecretKey {
     // A name contains no colon.
     let digest = Sha256::digest(format!("{name}:{seed}"));
     let mut secret = [0; 32];
-    let (mark, rest) = secret.split_at_mut(KEY_MARK.len());
-    mark.copy_from_slice(KEY_MARK);
+    let (mark, rest) = secret.split_at_mut(SEEDED_KEY_MARK.len());
+    mark.copy_from_slice(SEEDED_KEY_MARK);
     rest.copy_from_slice(&digest[..rest.len()]);
     SecretKey::from_seed(secret)
 }
 
-pub fn is_key(key: &SecretKey) -> bool {
-    key.try_seed()
-        .is_some_and(|seed| seed.starts_with(KEY_MARK))
-}
-
 pub fn is_key_file(file: &Path) -> bool {
-    import_key(file).is_ok_and(|key| is_key(&key))
+    import_key(file).is_ok_and(|key| is_seeded_key(&key))
 }
 
 /// The folder's client keys that are from a seed, each with its file.
 pub fn keys(folder: &Testnet) -> Vec<(PathBuf, SecretKey)> {
     let names = folder.client_keys().unwrap_or_default();
     let files = names.iter().map(|name| folder.keys_dir().join(name));
-    let read = |file: PathBuf| import_key(&file).ok().filter(is_key).map(|key| (file, key));
+    let read = |file: PathBuf| {
+        import_key(&file)
+            .ok()
+            .filter(is_seeded_key)
+            .map(|key| (file, key))
+    };
     files.filter_map(read).collect()
 }
 
@@ -76,7 +76,7 @@ pub fn check_folder(folder: &Testnet) -> Result {
 /// # Errors
 /// `seeded_key` if the key is from a seed, and the folder's chain may be a real one.
 pub fn check_key(key: &SecretKey, folder: &Testnet) -> Result {
-    if is_key(key) && !is_local(folder) {
+    if is_seeded_key(key) && !is_local(folder) {
         let dir = folder.dir().display();
         return Err(refusal(key, &format!("{dir} is not a local testnet")));
     }
@@ -86,7 +86,7 @@ pub fn check_key(key: &SecretKey, folder: &Testnet) -> Result {
 /// # Errors
 /// `seeded_key` if the key is from a seed.
 pub fn check_node_key(key: &SecretKey) -> Result {
-    if is_key(key) {
+    if is_seeded_key(key) {
         return Err(refusal(key, "a node cannot use it"));
     }
     Ok(())

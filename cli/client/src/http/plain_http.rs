@@ -45,6 +45,11 @@ impl Client {
         self
     }
 
+    pub(crate) fn is_on_loopback(&self) -> bool {
+        let url = self.url.parse::<Uri>();
+        url.is_ok_and(|url| url.host().is_some_and(is_loopback))
+    }
+
     /// Whether requests leave this host without TLS. Those to loopback never take a proxy.
     pub fn is_plain_http(&self) -> bool {
         // The first request reports a malformed URL.

@@ -17,6 +17,7 @@ mod once;
 mod outcome;
 mod payment;
 mod recipients;
+mod seeded_key;
 mod signing;
 mod spread;
 mod trust;
@@ -24,6 +25,7 @@ mod turn;
 
 pub use notes::forget_note;
 pub use recipients::NEW_ADDRESS_CODE;
+pub use seeded_key::{SEEDED_KEY_MARK, is_seeded_key};
 
 use crate::{CANCELLED_CODE, CancelToken, Client, Error, ErrorKind, NodePool, Result, paths};
 use api_types::{DryRun, TransactionAnswer};
@@ -319,6 +321,7 @@ impl Sender {
         operations: &[Operation],
         options: Options,
     ) -> Result<TransactionAnswer> {
+        seeded_key::check(key, self.pool.all())?;
         let nodes = self.nodes(options.wait);
         once::send(&nodes, key.address(), operations, || {
             let payment = Payment {
@@ -397,6 +400,7 @@ impl Sender {
         operations: &[Operation],
         options: Options,
     ) -> Result<DryRun> {
+        seeded_key::check(key, self.pool.all())?;
         let nodes = self.nodes(options.wait);
         // Other transactions of the account may be pending. They are not in the state that this one is applied to.
         let nonce = match options.nonce {
@@ -419,6 +423,7 @@ impl Sender {
         operations: &[Operation],
         options: Options,
     ) -> Result<SignedTransaction> {
+        seeded_key::check(key, self.pool.all())?;
         let nodes = self.nodes(options.wait);
         self.check_recipients(&nodes, key, operations)?;
         let nonce = match options.nonce {

@@ -434,7 +434,7 @@ export class Client {
 
   /** The sender of a key and its account: the same one, until it is closed. @type {(key: import('./keys.js').Key) => Sender} */
   sender(key) {
-    checkKey(key);
+    checkKey(key, this.nodes);
     const name = `${key.address} ${key.publicKey}`;
     const known = this.#senders.get(name);
     const sender = known && !known.closed ? known : new Sender(this, key, known);

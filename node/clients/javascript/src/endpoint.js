@@ -66,8 +66,13 @@ export function isPlainHttp(url) {
   const base = globalThis.location?.href;
   if (!URL.canParse(url, base)) return false;
   const { protocol, hostname, host } = new URL(url, base);
-  const isLoopback = /^(localhost|127(\.\d+){3}|0\.0\.0\.0|\[::1?\])$/.test(hostname);
-  return protocol === 'http:' && (!isLoopback || takesProxy([hostname, host]));
+  return protocol === 'http:' && (!isOnLoopback(url) || takesProxy([hostname, host]));
+}
+
+/** @type {(url: string) => boolean} */
+export function isOnLoopback(url) {
+  const base = globalThis.location?.href;
+  return URL.canParse(url, base) && /^(localhost|127(\.\d+){3}|0\.0\.0\.0|\[::1?\])$/.test(new URL(url, base).hostname);
 }
 
 /** Once it is told to use proxies, Node.js does so for loopback, too. @type {(names: string[]) => boolean} */

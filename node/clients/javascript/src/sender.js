@@ -2,9 +2,11 @@
 
 import { checkSignal, closed, onAbort } from './closing.js';
 import { Delivery } from './delivery.js';
+import { isOnLoopback } from './endpoint.js';
 import { TintypeError } from './error.js';
 import { FOR_SENDERS } from './evidence.js';
 import { operation } from './formats.js';
+import { fromText } from './hex.js';
 import { checkFields, flag, hasAll, isMapped, malformed, typeOf } from './input.js';
 import { referenceIn } from './meaning.js';
 import { FirstResult, unknownResult } from './once.js';
@@ -29,6 +31,8 @@ const TRANSACTION_DIGITS_MAX = 2 ** 21;
 const TIMEOUT_MS = 60_000;
 /** A timer for a longer time fires at once. */
 const TIMER_MAX_MS = 2 ** 31 - 1;
+/** The first secret bytes of a key from `tintype testnet --seed`. */
+const SEEDED_KEY_MARK = fromText('tintype testnet!');
 
 // TypeScript drops the comments of an overloaded method, so the class has that of `send`.
 /**
@@ -61,7 +65,7 @@ export class Sender {
    * @param {Sender} [earlier] a closed sender of this client and key, whose undecided payments this one remembers
    */
   constructor(client, key, earlier) {
-    checkKey(key);
+    checkKey(key, client.nodes);
     this.#key = key;
     this.#access = client[FOR_SENDERS]();
     this.#delivery = earlier ? earlier.#delivery : new Delivery(client, key);
@@ -195,9 +199,13 @@ export class Sender {
   }
 }
 
-/** Refuses all but a key, or something that signs like one. @type {(key: any) => void} */
-export function checkKey(key) {
+/** Refuses all but a key, or something that signs like one, and a seeded key for other hosts. @type {(key: any, nodes: string[]) => void} */
+export function checkKey(key, nodes) {
   if (typeof key?.sign !== 'function') throw malformed(`a sender needs a Key, not ${typeOf(key)}`, 'use `await Key.import(text)`');
+  const remote = key.seed?.startsWith(SEEDED_KEY_MARK) && nodes.find((url) => !isOnLoopback(url));
+  if (!remote) return;
+  const message = `the key is from \`testnet --seed\`, so it is public; ${remote} is not on this host`;
+  throw new TintypeError('seeded_key', message, 'use a key of your own, such as one from `tintype keys add NAME`');
 }
 
 /**

@@ -27,5 +27,7 @@ export declare const isDenied: (code: string) => boolean;
 export declare function endpointsOf(nodes: (string | URL)[], token: Tokens | null | undefined): Endpoint[];
 /** Whether requests to a URL leave this host without TLS. A page may name a path of its own server. @type {(url: string) => boolean} */
 export declare function isPlainHttp(url: string): boolean;
+/** @type {(url: string) => boolean} */
+export declare function isOnLoopback(url: string): boolean;
 /** Throws if a token or a password would cross the network in clear. @type {(endpoints: Endpoint[]) => void} */
 export declare function checkPlainHttp(endpoints: Endpoint[]): void;

@@ -66,5 +66,5 @@ export declare class Sender {
         amount?: number | bigint | string;
     }): Promise<CallResult>;
 }
-/** Refuses all but a key, or something that signs like one. @type {(key: any) => void} */
-export declare function checkKey(key: any): void;
+/** Refuses all but a key, or something that signs like one, and a seeded key for other hosts. @type {(key: any, nodes: string[]) => void} */
+export declare function checkKey(key: any, nodes: string[]): void;

@@ -25,13 +25,13 @@ def headers_for(login: str, token: str | None) -> dict[str, str]:
 def check_plain_http(url: SplitResult) -> None:
     """Raises `InputError` if a secret for this URL would cross the network in clear."""
     is_allowed = os.environ.get("TINTYPE_ALLOW_HTTP", "").strip().lower() in ("1", "true")
-    if url.scheme == "https" or is_allowed or _is_loopback(url.hostname or ""):
+    if url.scheme == "https" or is_allowed or is_loopback(url.hostname or ""):
         return
     message = f"refusing to send a token or a password unencrypted to {url.geturl()}"
     raise InputError("plain_http", message, "use https://; if you trust the network, pass allow_http=True")
 
 
-def _is_loopback(host: str) -> bool:
+def is_loopback(host: str) -> bool:
     try:
         address = ip_address(host)
     except ValueError:

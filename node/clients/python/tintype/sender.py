@@ -11,11 +11,13 @@ from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from dataclasses import replace
 from typing import Self
+from urllib.parse import urlsplit
 
 from .answers import TransactionStatus
 from .client import Client
 from .closing import public_call
 from .codec import encode_as
+from .credentials import is_loopback
 from .errors import Error, InputError, RefusedError, UndecidedError
 from .forks import reset_after_fork
 from .genesis import Genesis
@@ -36,6 +38,8 @@ from .transactions import Transaction, checked_operations
 TRANSACTION_BYTES_MAX = 1 << 20
 # The bytes of a signed transaction without operations.
 FRAME_BYTES = 152
+# The first secret bytes of a key from `tintype testnet --seed`.
+SEEDED_KEY_MARK = b"tintype testnet!".hex()
 
 
 class _Patience(float):
@@ -49,6 +53,13 @@ def transfer_operations(to: str, amount: int, memo: str | None) -> tuple[Operati
     return (Transfer(to, amount),) if memo is None else (Transfer(to, amount), memo_operation(memo))
 
 
+def _check_seeded_key(client: Client, key: SecretKey) -> None:
+    for node in client.nodes if key.seed.startswith(SEEDED_KEY_MARK) else ():
+        if not is_loopback(urlsplit(node.url).hostname or ""):
+            message = f"the key is from `testnet --seed`, so it is public; {node.url} is not on this host"
+            raise InputError("seeded_key", message, "use a key of your own, such as one from `tintype keys add NAME`")
+
+
 class Sender:
     """Sends transactions of one account. Many threads can share it, but use only one sender for each account in a
     program."""
@@ -60,6 +71,7 @@ class Sender:
             raise wrong_type("the client", "Client", client)
         self._client = client
         self._key = checked_secret_key(key)
+        _check_seeded_key(client, self._key)
         self._on_signed = on_signed
         self._start_empty()
         reset_after_fork(self, Sender._start_empty)
