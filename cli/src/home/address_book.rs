@@ -5,8 +5,13 @@ use crate::{
     failure::{Failure, Result},
     testnet::{LocalNode, seeded},
 };
-use ledger::{hash::Address, keys::PublicKey};
-use std::collections::BTreeMap;
+use client::is_seeded_key;
+use ledger::{
+    hash::Address,
+    keys::{PublicKey, SecretKey},
+};
+use node::config::KeyFile;
+use std::{collections::BTreeMap, io, path::Path};
 
 /// Contains no secrets. Unreadable keys are skipped here; using one reports the error.
 #[derive(Debug, Default)]
@@ -48,16 +53,21 @@ impl AddressBook {
                 book.addresses.insert(name, key.address());
             }
         }
+        let mut first_seeded = None;
         for name in book.or_empty(home.files().client_keys()) {
-            let Some((key, account)) = home.files().client_identity(&name) else {
+            let file = home.files().keys_dir().join(&name);
+            let Some((key, account, secret)) = read_client_key(&file) else {
                 book.unreadable_keys.push(name);
                 continue;
             };
+            if first_seeded.is_none() {
+                first_seeded = secret.filter(is_seeded_key).map(|secret| (file, secret));
+            }
             book.key_names.entry(key).or_insert_with(|| name.clone());
             book.addresses.insert(name, account);
         }
-        if home.names_chain() {
-            book.or_empty(seeded::check_folder(home.files()));
+        if let Some((file, key)) = first_seeded.filter(|_| home.names_chain()) {
+            book.or_empty(seeded::check_file(&file, &key, home.files()));
         }
         for (name, address) in &book.addresses {
             book.names.entry(*address).or_insert_with(|| name.clone());
@@ -98,4 +108,17 @@ impl AddressBook {
         let mut all = self.addresses()?.keys().chain(&self.unreadable_keys);
         Ok(all.any(|other| other.eq_ignore_ascii_case(name)))
     }
+}
+
+/// The public key and its account, and the secret unless a passphrase or a device protects it.
+fn read_client_key(path: &Path) -> Option<(PublicKey, Address, Option<SecretKey>)> {
+    let file = KeyFile::read(path).ok()?;
+    if file.is_protected() {
+        let (key, account) = file.identity().ok()??;
+        return Some((key, account, None));
+    }
+    let key = file
+        .open(&|_| Err(io::ErrorKind::Unsupported.into()))
+        .ok()?;
+    Some((key.public_key(), key.address(), Some(key)))
 }

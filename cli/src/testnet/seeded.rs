@@ -68,9 +68,14 @@ pub(super) fn mark_for(testnet: &Testnet) -> &'static str {
 /// `seeded_key` if such a key was copied into a folder whose chain may be a real one. Its name must
 /// not become the recipient of a payment there.
 pub fn check_folder(folder: &Testnet) -> Result {
-    keys(folder).first().map_or(Ok(()), |(file, key)| {
-        check_key(key, folder).map_err(|failure| failure.help(format!("delete {}", file.display())))
-    })
+    keys(folder)
+        .first()
+        .map_or(Ok(()), |(file, key)| check_file(file, key, folder))
+}
+
+/// Like [`check_folder`], for one of the folder's keys that was already read.
+pub fn check_file(file: &Path, key: &SecretKey, folder: &Testnet) -> Result {
+    check_key(key, folder).map_err(|failure| failure.help(format!("delete {}", file.display())))
 }
 
 /// # Errors
