@@ -38,7 +38,7 @@ class PrivateTestnet(Scene):
         tools = self.program.folder / "tools"
         tools.mkdir()
         for name in ("xdg-open", "open"):
-            (tools / name).write_text('#!/bin/sh\necho "$1" >opened\n')
+            (tools / name).write_text(f'#!/bin/sh\necho "$1" >{self.program.folder}/opened\n')
             (tools / name).chmod(0o700)
         program = replace(self.program, env=self.program.env | {"PATH": f"{tools}:{self.program.env['PATH']}"})
         link = link_in(program.execute("testnet --detach --open"))

@@ -32,7 +32,9 @@ class Case(unittest.TestCase):
         options = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "start_new_session": True} | options
         with self.log.open("a") as log:
             folder, env = self.program.folder, self.program.env
-            process = subprocess.Popen(words, cwd=folder, env=env, stderr=log, text=True, **options)
+            # The tests may themselves run under `nohup`.
+            line = ["env", "--default-signal", *words]
+            process = subprocess.Popen(line, cwd=folder, env=env, stderr=log, text=True, **options)
         self.program.cleanup.callback(stop, process)
         return process
 
