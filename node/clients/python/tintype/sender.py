@@ -54,7 +54,10 @@ def transfer_operations(to: str, amount: int, memo: str | None) -> tuple[Operati
 
 
 def _check_seeded_key(client: Client, key: SecretKey) -> None:
-    for node in client.nodes if key.seed.startswith(SEEDED_KEY_MARK) else ():
+    # A signer in a device has no seed.
+    if not getattr(key, "seed", "").startswith(SEEDED_KEY_MARK):
+        return
+    for node in client.nodes:
         if not is_loopback(urlsplit(node.url).hostname or ""):
             message = f"the key is from `testnet --seed`, so it is public; {node.url} is not on this host"
             raise InputError("seeded_key", message, "use a key of your own, such as one from `tintype keys add NAME`")
