@@ -103,6 +103,26 @@ class FromPeers(Scene):
             self.assert_fails(f"join {vector['line']} --dir unused", *expected)
 
 
+class ChangedValidators(Scene):
+    def test_a_node_that_joins_proves_blocks_of_earlier_validators(self):
+        program = self.program
+        program.start_testnet("--validators 1 --snapshot-interval 10")
+        for power in (5, 6):
+            program(f"tx validator add node0 --power {power}")
+            program.reach("testnet/node0", program.status("testnet/node0")["height"] + 4)
+            if power == 5:
+                paid = program("tx transfer alice bob 1")
+        program("snapshot take")
+        program(f"init --dir heir {addresses(program, ['heir'])['heir']}")
+        program.configure("heir", 'mode = "auto"', 'mode = "snapshot"')
+        invitation = program("invite --dir testnet/node0")["invitation"]
+        self.assertEqual(program(f"join {invitation} --dir heir")["origin"]["from"], "snapshot")
+        program.start_node("heir")
+        program("status --backfilled --wait 100 --dir heir")
+        program("testnet down")
+        self.assert_has(program(f"query tx {paid['id']} --dir heir"), height=paid["height"], verified=True)
+
+
 class AllPruned(Scene):
     def test_blocks_that_no_peer_has_are_no_problem(self):
         program = self.program

@@ -386,8 +386,8 @@ pub fn light_block_of(node: &dyn NodeView, name: &BlockName) -> Result<LightBloc
     if let Some(validators) = node.validator_set(&header.validators) {
         return Ok(LightBlock::new(certified, validators));
     }
-    // Backfilled blocks come without their validator sets. Clients must still find the kept headers
-    // that lead past them, as they did before the backfill.
+    // A backfilled block lacks its validator set if no peer had it. Clients must still find the kept
+    // headers that lead past it, as they did before the backfill.
     match chain.kept_header(header.height)? {
         Some(kept) if kept.header == *header => Ok(kept),
         Some(kept) if kept.header.height > header.height => Err(ReadError::Pruned {

@@ -274,6 +274,11 @@ impl ChainView {
         self.validator_sets.get(hash)
     }
 
+    /// Stores the set that a verified header from before this node's history names.
+    pub fn add_earlier_validators(&self, set: &ValidatorSet) -> Result<(), StoreError> {
+        self.validator_sets.add(set)
+    }
+
     /// Whether any validator set that this node knows contains the key. Reads their files.
     pub fn has_had_validator(&self, key: &PublicKey) -> bool {
         let mut sets = self.validator_sets.all();

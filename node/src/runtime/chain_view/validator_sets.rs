@@ -3,7 +3,7 @@
 //!
 //! A set is stored when a state first announces it, two heights before it votes, so a crash loses none. The file holds the set's
 //! canonical encoding, and its name is the hash that headers carry, so damage is detected when the file is read. Validator sets change
-//! only with the validators' approval, so their number needs no bound. A node that started from a snapshot has the sets from there on.
+//! only with the validators' approval, so their number needs no bound. The backfill adds the sets from before a node's snapshot.
 
 use crate::runtime::{
     lock,
@@ -81,14 +81,18 @@ impl ValidatorSetStore {
 
     fn keep(&self, sets: &ValidatorSets) -> Result<(), StoreError> {
         for set in [&sets.current, &sets.next, &sets.after_next] {
-            let path = self.file(&set.hash());
-            if *set == self.genesis || path.exists() {
-                continue;
-            }
-            create_dir(&self.dir)?;
-            write_atomic(&path, &codec::encode(set))?;
+            self.add(set)?;
         }
         Ok(())
+    }
+
+    pub fn add(&self, set: &ValidatorSet) -> Result<(), StoreError> {
+        let path = self.file(&set.hash());
+        if *set == self.genesis || path.exists() {
+            return Ok(());
+        }
+        create_dir(&self.dir)?;
+        write_atomic(&path, &codec::encode(set))
     }
 
     fn file(&self, hash: &ValidatorSetHash) -> PathBuf {

@@ -15,6 +15,7 @@
 //! each request the thread pauses for as long as fetching, verifying and writing took. It also pauses
 //! before the disk is low, which leaves the remaining space to new blocks.
 
+use super::trust::light_block;
 use crate::{
     config::{NodeDir, Retention},
     earlier_logs,
@@ -34,7 +35,7 @@ use crate::{
 };
 use ledger::{
     block::CommittedBlock,
-    store::{LogReader, Prepender, StoreError, volume},
+    store::{BlockRecord, LogReader, Prepender, StoreError, volume},
     units::Height,
 };
 use node_network::{FetchVerdict, Wanted};
@@ -43,6 +44,7 @@ use node_sync::backfill::{
 };
 use p2p::{Fault, Peer, Response};
 use std::{
+    collections::BTreeMap,
     path::PathBuf,
     sync::{Arc, Mutex},
     thread::JoinHandle,
@@ -260,6 +262,11 @@ impl Backfill<'_> {
     fn write(&mut self, plan: &mut BackfillPlan) -> Result<(), StoreError> {
         let monitor = &self.services.monitor;
         let segment = plan.take_segment();
+        self.fetch_validator_sets(&segment)?;
+        if *self.stopping.borrow() {
+            // A set may be missing, and the next start would not ask for it again.
+            return Ok(());
+        }
         if let Some(first) = segment.first() {
             let earliest = first.height;
             let blocks = segment.len();
@@ -271,6 +278,43 @@ impl Backfill<'_> {
             monitor.jobs.fails(Job::IndexOlderBlocks, error);
         }
         monitor.disk.note_backfill();
+        Ok(())
+    }
+
+    /// A block names its validators only by a hash, and clients need the set to verify the block.
+    /// If no peer has a set, its blocks are stored all the same.
+    fn fetch_validator_sets(&mut self, segment: &[BlockRecord]) -> Result<(), StoreError> {
+        let (chain, peers) = (&self.services.chain, &self.services.peers);
+        let headers = segment
+            .iter()
+            .filter_map(|record| CommittedBlock::logged_header(&record.payload).ok());
+        let heights = BTreeMap::from_iter(headers.map(|one| (one.validators, one.height)));
+        for (hash, height) in heights {
+            if chain.validator_set(&hash).is_some() {
+                continue;
+            }
+            let fetch = async {
+                for one in PeerBlocks::of_all(&peers.heads.statuses()) {
+                    if (one.earliest..=one.latest).contains(&height)
+                        && let Some(block) = light_block(&peers.network, one.peer, height).await
+                        && block.validators.hash() == hash
+                    {
+                        return Some(block.validators);
+                    }
+                }
+                None
+            };
+            let stopping = &mut self.stopping;
+            let found = self.tokio.block_on(async {
+                tokio::select! {
+                    found = fetch => found,
+                    _ = stopping.wait_for(|stopping| *stopping) => None,
+                }
+            });
+            if let Some(set) = found {
+                chain.add_earlier_validators(&set)?;
+            }
+        }
         Ok(())
     }
 
