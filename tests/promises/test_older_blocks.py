@@ -123,6 +123,23 @@ class ChangedValidators(Scene):
         self.assert_has(program(f"query tx {paid['id']} --dir heir"), height=paid["height"], verified=True)
 
 
+class SnapshotBeforeChange(Scene):
+    def test_a_node_that_begins_at_the_last_block_of_a_set_keeps_both_headers(self):
+        program = self.program
+        program.start_testnet("--validators 1 --snapshot-interval 1")
+        last = program("tx validator add node0 --power 5")["height"] + 1
+        program.reach("testnet/node0", last + 3)
+        eventually("it is exported", lambda: program(f"snapshot export {last} last.tintype --force"))
+        peer, own = program.status("testnet/node0")["p2p"][0], addresses(program, ["heir"])["heir"]
+        program(f"init --dir heir {own} --genesis testnet/genesis.json --peer {peer} --no-backfill")
+        program.configure("heir", 'mode = "auto"', 'mode = "blocks"')
+        program("snapshot import last.tintype --dir heir")
+        program.start_node("heir")
+        program.reach("heir", last + 3)
+        kept = {int(file.name) for file in (program.folder / "heir/validators/headers").glob("*")}
+        self.assertLessEqual({last, last + 1}, kept)
+
+
 class AllPruned(Scene):
     def test_blocks_that_no_peer_has_are_no_problem(self):
         program = self.program

@@ -6,7 +6,7 @@
 
 use super::{ChainView, index::IndexedBlock, tip::Tip};
 use crate::{replica::Committed, runtime::lock, tasks};
-use ledger::{block::Header, state::tree::StateMemory, store::scratch::pace_this_thread};
+use ledger::{light::LightBlock, state::tree::StateMemory, store::scratch::pace_this_thread};
 use std::{ops::Deref, sync::Arc, time::Instant};
 
 /// A final block that no reader sees yet.
@@ -57,7 +57,7 @@ impl ChainView {
         self.movements.record(&block.header, &executed.movements);
         // Wait without the lock: checking votes needs it too.
         self.index.wait_for_room();
-        self.keep_change(&parent, &block.header);
+        self.keep_change(&parent, &tip);
         let old = {
             // Under one lock, so that whoever finds a transaction in the index gets its tip next.
             let mut recent = lock(&self.recent);
@@ -75,13 +75,22 @@ impl ChainView {
     }
 
     /// Keeps the headers around a change of the validators at once. Damage or a resync can take
-    /// their blocks without notice.
-    fn keep_change(&self, parent: &Tip, header: &Header) {
-        if let Some(head) = &parent.head
-            && head.header.validators != header.validators
-            && let Err(error) = self.keep_headers(parent.height..=parent.height)
-        {
-            tracing::warn!(%error, "cannot keep the headers around a change of the validators");
+    /// their blocks without notice, and the parent of a snapshot's first block is in no log.
+    fn keep_change(&self, parent: &Tip, tip: &Tip) {
+        let (Some(last), Some(first)) = (&parent.head, &tip.head) else {
+            return;
+        };
+        if last.header.validators == first.header.validators {
+            return;
+        }
+        for certified in [last, first] {
+            if let Some(set) = self.validator_set(&certified.header.validators)
+                && let Err(error) = self
+                    .kept_headers
+                    .keep(&LightBlock::new(certified.clone(), set))
+            {
+                tracing::warn!(%error, "cannot keep the headers around a change of the validators");
+            }
         }
     }
 
