@@ -20,6 +20,7 @@ import cometbft
 import distance
 import flame
 import followers
+import interfaces
 import joins
 import links
 import page
@@ -39,11 +40,16 @@ ON_PAGE = (
 OTHERS = (
     *(links.links, followers.followers, scale.scale, speed.transfers, speed.streams, flame.flame),
     *(builds.build, builds.first_run, budget.cold, cold_attacks.cold_blocks, joins.budget_join),
-    *(states.jmt, budget.nomt),
+    *(interfaces.interfaces, states.jmt, budget.nomt),
 )
 # These scenarios take --rows, and write their tables themselves, even if one row has failed.
-WITH_ROWS = {"release": [*release.ROWS, *links.RELEASE_ROWS], "links": [*links.ROWS], "scale": [*scale.ROWS]}
-ROWS = [*release.ROWS, *links.ROWS, *scale.ROWS]
+WITH_ROWS = {
+    "release": [*release.ROWS, *links.RELEASE_ROWS],
+    "links": [*links.ROWS],
+    "scale": [*scale.ROWS],
+    "interfaces": [*interfaces.ROWS],
+}
+ROWS = [*release.ROWS, *links.ROWS, *scale.ROWS, *interfaces.ROWS]
 SCENARIOS: dict[str, Callable[[Settings], Result]] = {one.__name__.replace("_", "-"): one for one in ON_PAGE + OTHERS}
 
 
@@ -104,6 +110,11 @@ def parser() -> argparse.ArgumentParser:
     made.add_argument_group(
         f"options of `scale`, whose --rows are {', '.join(scale.ROWS)}",
         "--sizes limits the nodes of the large rows. A row without load settles for --seconds first.",
+    )
+    made.add_argument_group(
+        f"options of `interfaces`, whose --rows are {', '.join(interfaces.ROWS)}",
+        f"--sizes gives the records of each chain [default: {','.join(map(str, interfaces.SIZES))}]. "
+        f"{interfaces.RUST_USER} may name a built `rust-user`.",
     )
     return made
 

@@ -8,14 +8,16 @@ import subprocess
 import sys
 import tempfile
 import unittest
-from contextlib import redirect_stderr, redirect_stdout
+from contextlib import nullcontext, redirect_stderr, redirect_stdout
 from functools import partial
 from pathlib import Path
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 from xml.etree import ElementTree
 
 import benchmark
 import followers
+import interfaces
+import jobs
 import links
 import page
 import plot
@@ -24,7 +26,7 @@ import scale
 import sizing
 from cometbft import configured
 from flame import folded, shares, shares_across
-from harness.program import binary
+from harness.program import ROOT, binary
 from meter import Counters, under_load
 from results import compared, comparison_table, in_turns, number, sizes_table
 from trial import FAILED, GAP, PICTURE, SECONDS, STALLED, SeenBlock, longest_gap, longest_lag
@@ -157,7 +159,7 @@ class LimitedLinks(unittest.TestCase):
         self.assertEqual(links.verdict([good | {GAP: 3.1}]), "**gap over 3 s**")
 
     def test_rows_have_distinct_names(self):
-        names = [*release.ROWS, *links.RELEASE_ROWS, *links.FURTHER_ROWS, *scale.ROWS]
+        names = [*release.ROWS, *links.RELEASE_ROWS, *links.FURTHER_ROWS, *scale.ROWS, *interfaces.ROWS]
         self.assertEqual(len(names), len(set(names)))
 
 
@@ -199,6 +201,55 @@ class Followers(unittest.TestCase):
             self.assertEqual([len(line.get("points").split()) for line in lines], [2, 7, 2, 7])
 
 
+class Interfaces(unittest.TestCase):
+    def test_a_wrong_or_empty_answer_has_no_figures(self):
+        for answer, expected in [((49, 7), (50, 7)), ((50, 8), (50, 7)), ((0, 0), (0, 0))]:
+            user = jobs.User(Mock(**{"measure.return_value": (answer, None)}), jobs.COMMAND_LINE, Path(), {})
+            with self.assertRaisesRegex(AssertionError, "the answer is"):
+                user.run([], list, expected)
+
+    def test_every_job_gets_its_figures_onto_the_page(self):
+        with tempfile.TemporaryDirectory() as folder:
+            (copy := Path(folder, "benchmarks.md")).write_text(page.PATH.read_text())
+            words = ["benchmark", "interfaces", "--program", str(binary()), "--sizes", "1000", "--write"]
+            with (
+                patch.object(page, "PATH", copy),
+                patch.object(sys, "argv", words),
+                patch.dict(os.environ, {interfaces.RUST_USER: str(binary(interfaces.RUST_USER, "rust-user"))}),
+                redirect_stdout(io.StringIO()),
+            ):
+                self.assertEqual(benchmark.main(), 0)
+            written = page.section(copy.read_text(), "interfaces")[1]
+        rows = {label: cells for label, *cells in (line.strip("| ").split(" | ") for line in written.splitlines())}
+        for name, job in jobs.JOBS.items():
+            for interface in job.interfaces:
+                self.assertNotIn("-", rows[f"`{name}`, 1,000, {interface}"])
+        for interface in jobs.INTERFACES:
+            items, _seconds, cpu, node_cpu, traffic, memory = rows[f"`space`, 1,000, {interface}"]
+            self.assertEqual(items, "1,000")
+            self.assertNotIn("0", (cpu, node_cpu, memory))
+            self.assertGreater(float(traffic.replace(",", "")), jobs.VALUE_BYTES)
+
+    def test_a_baseline_has_its_own_clients_and_dashes_for_what_they_lack(self):
+        with tempfile.TemporaryDirectory() as folder:
+            # This commit has the JavaScript client, no Rust driver, and a Python client without features.
+            (clients := Path(folder, "node/clients")).mkdir(parents=True)
+            (clients / "javascript").symlink_to(ROOT / "node/clients/javascript")
+            (clients / "python").mkdir()
+            (clients / "python/tintype.py").touch()
+            programs = "--program", str(binary()), "--baseline", str(binary()), "--baseline-commit", "old"
+            with (
+                patch.object(interfaces, "source_of", return_value=nullcontext(Path(folder))),
+                patch.object(sys, "argv", ["benchmark", "interfaces", *programs, "--sizes=1000", "--rows=history"]),
+                patch.dict(os.environ, {interfaces.RUST_USER: str(binary(interfaces.RUST_USER, "rust-user"))}),
+                redirect_stdout(io.StringIO()) as output,
+            ):
+                self.assertEqual(benchmark.main(), 0)
+        items = dict(re.findall(r"`history`, 1,000, (.*?) \| (.*?) \|", output.getvalue()))
+        both, ours = "50 / 50", "50 / -"
+        self.assertEqual(items, {"command line": both, "Rust": ours, "Python": ours, "JavaScript": both})
+
+
 class Page(unittest.TestCase):
     EMPTY = "".join(f"<!-- just benchmark {name} -->\n<!-- end -->\n" for name in ("page", "release", "idle"))
     OLD = "Measured on 2026-01-01 at commit `a`, on a machine."
@@ -213,7 +264,7 @@ class Page(unittest.TestCase):
     def test_one_command_writes_all_tables_except_the_separate_runs(self):
         shown = set(re.findall(r"<!-- just benchmark (.*) -->", page.PATH.read_text()))
         run = {name for name, one in benchmark.SCENARIOS.items() if one in benchmark.ON_PAGE}
-        separate = {"scale", "followers", "cold", "cold-blocks", "streams", "build", "first-run"}
+        separate = {"scale", "interfaces", "followers", "cold", "cold-blocks", "streams", "build", "first-run"}
         self.assertEqual(shown, run | {page.HEAD, *links.TABLES, "release: hosts"} | separate)
 
     def test_one_commit_and_machine_are_named_once(self):

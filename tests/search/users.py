@@ -2,7 +2,7 @@
 
 A request is a JSON object whose field `do` names it. Each client library runs in a process of its
 own, which reads a request from each line: `python_user.py`, `javascript_user.mjs`, and
-`tests/src/bin/rust-user.rs`.
+`tests/src/bin/rust-user/main.rs`.
 """
 
 import json

@@ -1,9 +1,12 @@
 //! An app on the Rust client. It answers the requests of `tests/search/users.py`, one on each line.
+//! With `--job`, it runs one of the benchmark's [`jobs`] instead.
 #![allow(
     clippy::print_stdout,
     clippy::expect_used,
-    reason = "only the search runs it, and reads its output"
+    reason = "only tests and benchmarks run it, and they read its output"
 )]
+
+mod jobs;
 
 use client::{
     Client, Error, Follower, Options, PaymentEvent, ProofChecker, Result, Sender, api, paths,
@@ -59,7 +62,11 @@ struct Order {
 }
 
 fn main() {
-    let mut arguments = std::env::args().skip(1);
+    let mut arguments = std::env::args().skip(1).peekable();
+    if arguments.next_if_eq("--job").is_some() {
+        println!("{}", jobs::run(&arguments.next().expect("a job")));
+        return;
+    }
     // An empty argument stands for no root of trust.
     let genesis = arguments
         .next()
