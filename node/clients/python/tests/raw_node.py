@@ -30,7 +30,10 @@ def chain_answer(path: str) -> bytes | None:
 
 
 class RawNode(ThreadingTCPServer):
-    """`answer` gets the path and the body. If it returns `None`, the test gets the connection from `held`."""
+    """`answer` gets the path and the body. If it returns `None`, the test gets the connection from `held`.
+
+    `headers` has the header lines of the last request, in lower case.
+    """
 
     daemon_threads = True
     request_queue_size = 256
@@ -38,6 +41,7 @@ class RawNode(ThreadingTCPServer):
     def __init__(self, answer: Callable[[str, bytes], bytes | None] = lambda *_: None) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)
         self.answer = answer
+        self.headers: list[bytes] = []
         self.url = f"127.0.0.1:{self.server_address[1]}"
         self.waiting: SimpleQueue[socket.socket] = SimpleQueue()
         self.left: SimpleQueue[None] = SimpleQueue()
@@ -65,8 +69,9 @@ class _Handler(StreamRequestHandler):
     def handle(self) -> None:
         with suppress(OSError, IndexError):
             path, length = self.rfile.readline().decode().split()[1], 0
-            while line := self.rfile.readline().strip():
-                length = int(line[15:]) if line.lower().startswith(b"content-length:") else length
+            self.server.headers = headers = list(iter(lambda: self.rfile.readline().strip().lower(), b""))
+            for line in headers:
+                length = int(line[15:]) if line.startswith(b"content-length:") else length
             if (answer := self.server.answer(path, self.rfile.read(length))) is not None:
                 return self.connection.sendall(answer)
             self.server.waiting.put(self.connection)

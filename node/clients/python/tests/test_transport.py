@@ -1,10 +1,12 @@
-"""Answers that break off, events that cannot be read, and private certificate authorities."""
+"""Answers that break off or are compressed, events that cannot be read, and private certificate authorities."""
 
+import gzip
 import itertools
 import os
 import ssl
 import subprocess
 import tempfile
+import tracemalloc
 import unittest
 from unittest import mock
 
@@ -53,6 +55,55 @@ class BrokenAnswers(unittest.TestCase):
         client.nodes = chain.nodes
         sent = Sender(client, key).transfer(key.address, 5)
         self.assertEqual((sent.repeated, client.transaction(sent.id).repeated), (False, False))
+
+
+def gzipped(body, status=200):
+    """The answers with this compressed body: with a length, in a chunk, and ended by the connection."""
+    head = b"HTTP/1.1 %d X\r\nConnection: close\r\nContent-Encoding: gzip\r\n" % status
+    return (
+        head + b"Content-Length: %d\r\n\r\n%s" % (len(body), body),
+        head + b"Transfer-Encoding: chunked\r\n\r\n%x\r\n%s\r\n0\r\n\r\n" % (len(body), body),
+        head + b"\r\n" + body,
+    )
+
+
+class CompressedAnswers(unittest.TestCase):
+    def setUp(self):
+        self.server = self.enterContext(RawNode())
+
+    def request(self, answer, body=None):
+        self.server.answer = lambda *_: answer
+        return Node(self.server.url).request("/", body)
+
+    def test_gzip_is_requested_and_read(self):
+        for status, body in ((200, None), (200, b"posted"), (404, None)):
+            for answer in gzipped(gzip.compress(b'{"a": 1}'), status):
+                self.assertEqual(self.request(answer, body), (status, {"a": 1}))
+                self.assertIn(b"accept-encoding: gzip", self.server.headers)
+
+    def test_a_stream_does_not_request_it(self):
+        self.server.answer = lambda *_: HEAD + b": alive\n"
+        self.assertEqual(list(Node(self.server.url).lines("/", TIMEOUT_SECONDS)), [": alive"])
+        self.assertIn(b"accept-encoding: identity", self.server.headers)
+
+    @mock.patch("tintype.node.ANSWER_BYTES_MAX", 100_000)
+    def test_the_limit_applies_after_decompression(self):
+        longest, too_long, huge = (gzipped(gzip.compress(b"7".ljust(size)))[0] for size in (100_000, 100_001, 20 << 20))
+        self.assertEqual(self.request(longest), (200, 7))
+        self.assertRaisesRegex(UnreachableError, "too long", self.request, too_long)
+        tracemalloc.start()
+        self.addCleanup(tracemalloc.stop)
+        self.assertRaisesRegex(UnreachableError, "too long", self.request, huge)
+        self.assertLess(tracemalloc.get_traced_memory()[1], 2 << 20)
+
+    def test_a_body_that_breaks_off_or_is_damaged_is_lost(self):
+        body = gzip.compress(b'{"a": 1}')
+        damaged = (body[:10] + b"\xff" + body[11:], body[:-8] + bytes(4) + body[-4:])
+        for part in (*(body[:end] for end in range(1, len(body))), *damaged):
+            for answer in gzipped(part):
+                with self.subTest(answer):
+                    self.assertRaises(UnreachableError, self.request, answer)
+        self.assertRaises(UnreachableError, self.request, gzipped(b"")[-1])
 
 
 @mock.patch.object(events, "RECONNECT_PAUSE_SECONDS", 0)

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import gzip
 import http.client
+import io
 import json
 import os
 import re
 import socket
 import ssl
+import zlib
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager, suppress
 from contextvars import ContextVar
@@ -22,7 +25,7 @@ from .quiet import StreamTimeout
 
 CONNECT_SECONDS = 2.0
 REQUEST_SECONDS = 10.0
-# The largest answer is a block with many transactions.
+# The largest answer is a block with many transactions. The limit applies before and after decompression.
 ANSWER_BYTES_MAX = 64 << 20
 IDLE_CONNECTIONS_MAX = 16
 SET_CA_FILE = "set TINTYPE_CA_FILE for a private authority"
@@ -118,14 +121,25 @@ def _interruptible(sock: socket.socket) -> AbstractContextManager[None]:
 
 
 def _read_body(response: http.client.HTTPResponse) -> bytearray:
-    """Raises `OSError` or `HTTPException` if the answer breaks off."""
+    """The decompressed body. Raises `OSError` or `HTTPException` if the answer breaks off."""
+    content = _read_bounded(response)
+    if response.length:
+        raise OSError("the answer broke off")
+    if response.getheader("Content-Encoding", "").lower() != "gzip":
+        return content
+    try:
+        with gzip.GzipFile(fileobj=io.BytesIO(content)) as decompressed:
+            return _read_bounded(decompressed)
+    except (EOFError, gzip.BadGzipFile, zlib.error) as error:
+        raise OSError("the compressed answer broke off or is damaged") from error
+
+
+def _read_bounded(source: io.BufferedIOBase) -> bytearray:
     content = bytearray()
-    while part := response.read1(1 << 16):
+    while part := source.read1(1 << 16):
         content += part
         if len(content) > ANSWER_BYTES_MAX:
             raise OSError("the answer is too long")
-    if response.length:
-        raise OSError("the answer broke off")
     return content
 
 
@@ -265,12 +279,14 @@ class Node:
         elif isinstance(seconds, StreamTimeout):
             connection.response_class = seconds.response  # type: ignore[assignment]
         target = self._parts.path.rstrip("/") + path
+        # A proxy that compresses a stream would hold its events back.
+        headers = {"Accept-Encoding": "identity" if is_stream else "gzip", **self._secrets}
         with _interruptible(sock):
             if body is None:
-                connection.request("GET", target, headers=self._secrets)
+                connection.request("GET", target, headers=headers)
             else:
-                headers = {"Content-Type": "application/octet-stream", "Content-Length": str(len(body))}
-                connection.request("POST", target, pace.parts(body), headers | self._secrets)
+                headers |= {"Content-Type": "application/octet-stream", "Content-Length": str(len(body))}
+                connection.request("POST", target, pace.parts(body), headers)
             return connection.getresponse(), sock
 
     def _decoded(self, content: bytes | bytearray, response: http.client.HTTPResponse) -> Any:
