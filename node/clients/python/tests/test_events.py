@@ -136,11 +136,11 @@ class EventsTest(unittest.TestCase):
 
         with (
             mock.patch.object(client.nodes[1], "lines", unreliable_lines),
-            mock.patch.multiple(events, RECONNECT_PAUSE_SECONDS=0.01, RECONNECT_SECONDS=0.2),
+            mock.patch.object(events, "RECONNECT_PAUSE_SECONDS", 0.01),
         ):
             stream = client.events(start=3)
             self.assertEqual(next(stream).height, 3)
-            with self.assertRaises(RefusedError) as raised:
+            with mock.patch.object(events, "RECONNECT_SECONDS", 0.2), self.assertRaises(RefusedError) as raised:
                 next(stream)
         self.assertEqual(raised.exception.code, "pruned")
 
