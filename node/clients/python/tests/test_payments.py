@@ -6,6 +6,7 @@ import threading
 import unittest
 from dataclasses import replace
 from itertools import islice, takewhile
+from unittest import mock
 
 import tintype
 from tintype import AsyncClient, AsyncSender, Checkpoint, Client, Error, Put, SecretKey, Sender, Transfer, memo
@@ -178,6 +179,21 @@ class Payments(unittest.TestCase):
         newer = replace(event.details[0].transaction, operations=(Put("", b"newer", b""),))
         event = replace(event, details=(replace(event.details[0], id=newer.id, transaction=newer),))
         self.assertRaisesRegex(Error, "unsupported_protocol", payments_in, event, self.shop, Start(1), False)
+
+    def test_awaiting_takes_no_thread_for_the_items_that_have_arrived(self):
+        async def rest(items, count):
+            first = await anext(items)
+            with mock.patch("tintype.aio._Job", side_effect=AssertionError("it has started a thread")):
+                return [first, *[await anext(items) for _ in range(count - 1)]]
+
+        async def run():
+            async with AsyncClient(*self.net.urls, trust=self.net.genesis) as client:
+                self.assertEqual(await rest(client.payments(self.shop, start=self.start), 2), self.payments[:2])
+                for name, options in (("accounts", {"height": self.last.height}), ("history", {"account": self.shop})):
+                    expected = list(islice(getattr(self.client, name)(**options), 3))
+                    self.assertEqual(await rest(getattr(client, name)(**options), 3), expected)
+
+        asyncio.run(run())
 
     def test_awaiting(self):
         async def run():

@@ -1,7 +1,8 @@
 """The client and the sender for `asyncio`. Each wraps its blocking twin, which does all the work.
 
-A read runs in a thread of its own, and cancelling it closes its connection. A send needs no thread: it awaits the
-future that the sender's thread completes. Nothing here uses the event loop's executor.
+A read runs in a thread of its own, and cancelling it closes its connection. The further items of a page or a block
+have arrived already, so they need no thread. Neither does a send: it awaits the future that the sender's thread
+completes. Nothing here uses the event loop's executor.
 """
 
 import asyncio
@@ -13,6 +14,7 @@ from contextlib import suppress
 from contextvars import Context
 from datetime import timedelta
 from functools import partial, wraps
+from operator import length_hint
 from typing import Any, Concatenate, Self
 
 from .age import DEFAULT_MAX_AGE_SECONDS
@@ -57,7 +59,8 @@ class _Job[T]:
             self.future.set_exception(error)
 
     async def result(self) -> T:
-        await _ending_of(self.future).wait()
+        if not self.future.done():
+            await _ending_of(self.future).wait()
         return self.future.result()
 
 
@@ -127,6 +130,8 @@ class AsyncStream[T](AsyncIterator[T]):
     async def _read(self) -> T | Passed | None:
         self._reads += 1
         while (stream := await self._opened()) and not stream._closer.is_closed:
+            if self._reading is None and length_hint(stream):
+                return stream._read()
             job = self._reading = self._reading or _Job(stream._read)
             try:
                 await _ending_of(job.future).wait()
@@ -164,7 +169,7 @@ class AsyncItems[T](AsyncIterator[T]):
         if self._is_broken:
             raise Error("closed", "an earlier read of this list has not returned", "request the list again")
         self._is_broken = True
-        item = await self._client._run(self._next)
+        item = self._next() if length_hint(self._items) else await self._client._run(self._next)
         self._is_broken = False
         if item is None:
             raise StopAsyncIteration

@@ -6,6 +6,7 @@ nodes together are whole down to the highest position at which one of them was c
 
 from __future__ import annotations
 
+import operator
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
@@ -63,6 +64,10 @@ class History(Iterator[TransactionDetail]):
             if lacking := _missing_of(self._page):
                 self.from_height = max(self.from_height, lacking[-1][1] + 1)
                 self.missing = merged([*self.missing, *lacking])
+
+    def __length_hint__(self) -> int:
+        """The number of transactions that need no further request."""
+        return operator.length_hint(self._transactions)
 
     def _check_searched(self, height: int) -> None:
         """Raises `incomplete` if blocks are missing above `height`."""

@@ -28,6 +28,7 @@ from .inputs import checked, checked_height, checked_key
 from .light import Checkpoint
 from .marks import BehindError, BlockMark, head_from, read_head, read_light_block
 from .node import Node, api_path, nodes_at, waiting_once
+from .paged import Paged
 from .proof_checker import Document, Page, ProofChecker, read_unproven
 from .receipts import reading
 from .references import is_absence
@@ -179,13 +180,18 @@ class Reader:
     def _list[L: (Account, Space, Record)](
         self, check: Callable[..., Page[L]], segments: Segments, height: int | None, min_height: int | None
     ) -> Iterator[L]:
-        """All items of a list. The first page determines the height of the others."""
+        return Paged(self._pages(check, segments, height, min_height))
+
+    def _pages[L: (Account, Space, Record)](
+        self, check: Callable[..., Page[L]], segments: Segments, height: int | None, min_height: int | None
+    ) -> Iterator[list[L]]:
+        """All pages of a list. The first one determines the height of the others."""
         after: str | None = None
         while True:
             items, next_after = self._read(
                 partial(check, after=after), segments, height, min_height, after=after, limit=PAGE_ITEMS
             )
-            yield from items
+            yield items
             if next_after is None:
                 return
             after, height = next_after, items[0].height

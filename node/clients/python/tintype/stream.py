@@ -44,6 +44,10 @@ class Stream[T](Iterator[T]):
             raise StopIteration
         return item
 
+    def __length_hint__(self) -> int:
+        """The number of reads that need not wait for a node."""
+        return len(self._items)
+
     def close(self) -> None:
         """Closes the connection, and ends the loop that reads the stream."""
         self._closer.close()
