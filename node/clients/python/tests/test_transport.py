@@ -128,6 +128,15 @@ class Streams(unittest.TestCase):
         for answer in (noted, noted.replace(b"\n", b"\r\n")):
             self.assertEqual(self.first(self.node(HEAD + b"id: 7\n\n" + event({"event": "new"}) + answer)).height, 1)
 
+    @mock.patch.multiple("tintype.node", READ_BYTES=3, ANSWER_BYTES_MAX=12)
+    def test_a_line_may_span_reads_and_has_a_limit(self):
+        def lines(text):
+            return list(Node(self.node(HEAD + text.encode())).lines("/", TIMEOUT_SECONDS))
+
+        self.assertEqual(lines("ééé\r\n\n\na\n12345678901\ncut"), ["ééé", "", "", "a", "12345678901"])
+        for too_long in ("123456789012\n", "1234567890123"):
+            self.assertRaisesRegex(Error, "too long", lines, too_long)
+
     def test_an_unreadable_event_is_an_error_also_after_a_comment(self):
         wrong_field = event(block_event(1) | {"height": "one"})
         for data in (b"data: {\n\n", b"data: []\n\n", b"data: {}\n\n", b"data:\n\n", b'data: "\xff"\n\n', wrong_field):

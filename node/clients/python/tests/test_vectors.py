@@ -22,7 +22,7 @@ def load(name: str) -> Any:
 
 
 def shown(entry: Entry) -> dict[str, str]:
-    return {name: value.hex() for name, value in entry._asdict().items()}
+    return {name: value.hex() for name, value in vars(entry).items()}
 
 
 class VectorsTest(unittest.TestCase):

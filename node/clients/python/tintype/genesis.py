@@ -219,4 +219,4 @@ class Genesis:
             (account_key(address), AccountEntry(balance, 0, owned[address], 0)) for address, balance in balances.items()
         ]
         leaves = [Entry(key.place, key.encoded, encode(value)) for key, value in entries]
-        return fold((leaf.place, summary_of(leaf)) for leaf in sorted(leaves))
+        return fold((leaf.place, summary_of(leaf)) for leaf in sorted(leaves, key=lambda leaf: leaf.place))

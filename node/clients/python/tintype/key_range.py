@@ -39,10 +39,8 @@ class KeyRange:
                 checker.space(document, space)
             state = checker.space({**document, "records": 0}, space)
             keys = [bytes.fromhex(one["key_hex"]) for one in document["records"]]
-            records = tuple(
-                checker.record({**document, "proof": one["proof"]}, space, key)
-                for one, key in zip(document["records"], keys, strict=True)
-            )
+            proofs = [one["proof"] for one in document["records"]]
+            records = tuple(checker.records_by_key(document, space, zip(keys, proofs, strict=True)))
             following = None if document["next_hex"] is None else bytes.fromhex(document["next_hex"])
             if following is not None:
                 keys.append(following)

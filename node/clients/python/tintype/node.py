@@ -27,6 +27,7 @@ CONNECT_SECONDS = 2.0
 REQUEST_SECONDS = 10.0
 # The largest answer is a block with many transactions. The limit applies before and after decompression.
 ANSWER_BYTES_MAX = 64 << 20
+READ_BYTES = 1 << 16
 IDLE_CONNECTIONS_MAX = 16
 SET_CA_FILE = "set TINTYPE_CA_FILE for a private authority"
 # The ends of the addresses that people copy from a browser.
@@ -136,18 +137,39 @@ def _read_body(response: http.client.HTTPResponse) -> bytearray:
 
 def _read_bounded(source: io.BufferedIOBase) -> bytearray:
     content = bytearray()
-    while part := source.read1(1 << 16):
+    while part := source.read1(READ_BYTES):
         content += part
         if len(content) > ANSWER_BYTES_MAX:
             raise OSError("the answer is too long")
     return content
 
 
-def _text_of(line: bytes) -> str:
-    with suppress(UnicodeDecodeError):
-        if line.endswith(b"\n"):
-            return line.decode().rstrip("\r\n")
-    raise UnreadableEventError("a line is too long, or not UTF-8")
+def _read_lines(response: http.client.HTTPResponse, sock: socket.socket) -> Iterator[str]:
+    """The whole lines, without their ends. `response.readline` is several times slower for a line of megabytes."""
+    line = bytearray()
+    while True:
+        with _interruptible(sock):
+            part = response.read1(READ_BYTES)
+        if not part:
+            return
+        for piece in io.BytesIO(part):
+            line += piece
+            if len(line) > ANSWER_BYTES_MAX:
+                raise UnreadableEventError("a line is too long")
+            if piece.endswith(b"\n"):
+                yield _take_text(line)
+
+
+def _take_text(line: bytearray) -> str:
+    """Empties the buffer, so that a large event is not kept twice."""
+    while line.endswith((b"\r", b"\n")):
+        line.pop()
+    try:
+        text = line.decode()
+    except UnicodeDecodeError:
+        raise UnreadableEventError("a line is not UTF-8") from None
+    line.clear()
+    return text
 
 
 class Node:
@@ -227,12 +249,7 @@ class Node:
                     with _interruptible(sock):
                         content = _read_body(response)
                     raise error_from(self._decoded(content, response), response.status)
-                while True:
-                    with _interruptible(sock):
-                        line = response.readline(ANSWER_BYTES_MAX)
-                    if not line.endswith(b"\n") and len(line) < ANSWER_BYTES_MAX:
-                        return
-                    yield _text_of(line)
+                yield from _read_lines(response, sock)
         except (OSError, http.client.HTTPException) as error:
             raise self._unreachable(error) from error
         finally:

@@ -8,9 +8,9 @@ nothing can be verified, and every answer has `verified=False`.
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from functools import partial
+from functools import cache, partial
 from typing import Any, TypeVar
 
 from .answers import (
@@ -36,7 +36,7 @@ from .blocks import (
     transactions_root,
     validators_hash,
 )
-from .codec import Address, decode, from_json
+from .codec import Address, decode, from_json, with_fields
 from .entries import (
     ACCOUNT,
     PARAMETERS,
@@ -56,7 +56,7 @@ from .entries import (
 )
 from .errors import Error, NotVerifiedError, RefusedError, error_from
 from .genesis import Genesis
-from .inclusion import Inclusion
+from .inclusion import Inclusion, InclusionReader
 from .inputs import checked, checked_key, wrong_type
 from .light import Checkpoint, Past, TrustedHeader, Unproven, UnsupportedProtocol, check_protocol, follow
 from .operations import Parameters
@@ -190,6 +190,22 @@ class ProofChecker:
         with checking():
             return _record(*self._entry(document, record_key(space, key)))
 
+    def records_by_key(self, document: Document, space: str, proofs: Iterable[tuple[bytes, Any]]) -> list[Record]:
+        """Records of the answer's state. `proofs` has the key of each, and its own proof as the node has sent it."""
+        with checking():
+            state = self.source(document)
+            root, source = self._root(state), {"height": state.height, "verified": self.trust is not None}
+            records = []
+            for name, proof in proofs:
+                if proof is None:
+                    raise Unproven("it has no proof")
+                key = record_key(space, name)
+                found = verify_proof(from_json(bytes, proof), root, key.place)
+                if found is None or found.key != key.encoded:
+                    raise ValueError("it lists a record, but the proof shows that there is none")
+                records.append(_record(found, source))
+            return records
+
     def parameters(self, document: Document) -> Parameters:
         with checking():
             entry, _ = self._entry(document, hashed_key(PARAMETERS))
@@ -272,25 +288,31 @@ class ProofChecker:
         with checking():
             saved = from_json(tuple[CertifiedHeader, ...], document.get("headers"))
             headers = {one.header.height: one for one in saved}
+
+            @cache
+            def header_at(height: int) -> Header:
+                if (certified := headers.get(height)) is None:
+                    raise ValueError("a transaction is in none of its blocks")
+                self._verify_block_header(certified.header, certified.certificate)
+                return certified.header
+
+            proofs = InclusionReader()
             items = zip(page.transactions, document.get("transactions") or (), strict=True)
-            return [self._history_item(detail, item, headers.get(detail.height)) for detail, item in items]
+            return [self._history_item(detail, item, header_at, proofs) for detail, item in items]
 
     def _history_item(
-        self, detail: TransactionDetail, item: Document, certified: CertifiedHeader | None
+        self, detail: TransactionDetail, item: Document, header_at: Callable[[int], Header], proofs: InclusionReader
     ) -> HistoryItem:
         page = None
         if not isinstance(self.trust, Checkpoint) or detail.height >= self.trust.height:
             if not isinstance(item, dict) or item.get("inclusion") is None:
                 raise Unproven(f"it has no proof of transaction {detail.id}")
-            if certified is None:
-                raise ValueError("a transaction is in none of its blocks")
-            header, inclusion = certified.header, from_json(Inclusion, item["inclusion"])
-            inclusion.verify(detail.id, header)
-            self._verify_block_header(header, certified.certificate)
+            header = header_at(detail.height)
+            inclusion, page = proofs.read(item["inclusion"], detail.id, header)
             expected = (inclusion.index, header.time, inclusion.outcome)
             _check((detail.index, detail.time, detail.outcome) == expected, "a transaction does not match its block")
-            transaction, page = _as_executed(detail.transaction, header), inclusion.verified_page(header)
-            detail = dataclasses.replace(detail, transaction=transaction, verified=self.trust is not None)
+            transaction = _as_executed(detail.transaction, header)
+            detail = with_fields(detail, transaction=transaction, verified=self.trust is not None)
         return detail, partial(_receipt, page, detail.index, detail.id, detail.height, detail.verified)
 
     def transaction(self, status: TransactionStatus, block: Block) -> TransactionStatus:
@@ -311,7 +333,7 @@ class ProofChecker:
             expected = (block.height, block.time, block.outcomes[at])
             _check((detail.height, detail.time, detail.outcome) == expected, "a transaction does not match its block")
             transaction = _as_executed(detail.transaction, block.header)
-            return dataclasses.replace(detail, transaction=transaction, verified=block.verified)
+            return with_fields(detail, transaction=transaction, verified=block.verified)
 
     def _entry(self, document: Document, key: Key) -> tuple[Entry, Source]:
         """The entry of the state that the proof shows. Raises `not_found` if it shows that there is none."""
@@ -325,7 +347,7 @@ class ProofChecker:
             raise RefusedError("not_found", error.message, error.help, source)
         return found, source
 
-    def _page(self, document: Document, prefix: bytes, after: str | None) -> tuple[list[Entry], Source, str | None]:
+    def _page(self, document: Document, prefix: bytes, after: str | None) -> tuple[Sequence[Entry], Source, str | None]:
         """The entries of a page: those after the place `after` whose places begin with `prefix`, without a gap. Also
         returns the `after` of the next page."""
         state = self.source(document)
@@ -424,7 +446,7 @@ def _with_outcome(status: TransactionStatus, outcome: str, header: Header, verif
     expected = ("committed", None) if outcome == "applied" else ("failed", outcome)
     _check((status.status, status.code) == expected, "the transaction has another result")
     transaction = _as_executed(status.transaction, header) if status.transaction else None
-    return dataclasses.replace(status, transaction=transaction, verified=verified)
+    return with_fields(status, transaction=transaction, verified=verified)
 
 
 def _receipt(page: Transaction | None, index: int, id: str, height: int, verified: bool) -> Receipt:

@@ -7,6 +7,7 @@ import json
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import Any
 
 from .errors import NotVerifiedError, RefusedError
@@ -112,12 +113,11 @@ def receipt_in(page: Transaction, index: int, id: str, height: int, verified: bo
     with reading():
         match [action_of(operation) for operation in page.operations]:
             case [ReceiptsPage(value)]:
-                found = [one for one in json.loads(value) if one["index"] == index]
+                receipt = _by_index(value).get(index)
             case _:
-                found = []
-        if not found:
+                receipt = None
+        if receipt is None:
             raise ValueError("it names no receipt that is in the transaction's block")
-        receipt = found[0]
         events = [
             {"program": call["program"], "name": event["name"], "data": _json_or_text(event["data"])}
             for call in receipt["calls"]
@@ -125,6 +125,12 @@ def receipt_in(page: Transaction, index: int, id: str, height: int, verified: bo
         ]
         calls = [{**call, "result": _json_or_text(call["result"])} for call in receipt["calls"]]
         return receipt_from({**receipt, "id": id, "calls": calls, "events": events}, height, verified)
+
+
+# The transactions of a block come in order, and hundreds of them can share a page.
+@lru_cache(maxsize=1)
+def _by_index(page: bytes) -> Mapping[int, Mapping[str, Any]]:
+    return {receipt["index"]: receipt for receipt in json.loads(page)}
 
 
 def receipt_from(document: Mapping[str, Any], height: int, verified: bool = False) -> Receipt:

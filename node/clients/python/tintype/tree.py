@@ -9,6 +9,8 @@ All functions raise `ValueError` if a proof is invalid.
 
 from __future__ import annotations
 
+import hashlib
+import struct
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -21,11 +23,17 @@ TOTAL_MAX = 2**64 - 1
 # Each entry counts as this many bytes more than its key and its value have.
 ENTRY_OVERHEAD_BYTES = 8
 
+# What the hash of a leaf covers before its key: the tag, the place, and the sizes of the key and the value.
+_pack_leaf = struct.Struct(">B32sII").pack
+# What the hash of an inner node covers: the tag, the bit, and the summaries of both children.
+_pack_inner = struct.Struct(">BH32sQQ32sQQ").pack
 
-class Entry(NamedTuple):
+
+@dataclass(frozen=True)
+class Entry:
     """An entry of the state, with its encoded key and value."""
 
-    place: bytes
+    place: Bytes32
     key: bytes
     value: bytes
 
@@ -36,10 +44,6 @@ class Summary(NamedTuple):
     hash: bytes
     entries: int
     size: int
-
-    @property
-    def encoded(self) -> bytes:
-        return self.hash + self.entries.to_bytes(8, "big") + self.size.to_bytes(8, "big")
 
 
 @dataclass(frozen=True)
@@ -68,9 +72,7 @@ class Leaf:
 
     @property
     def summary(self) -> Summary:
-        sizes = len(self.key).to_bytes(4, "big") + self.value_bytes.to_bytes(4, "big")
-        digest = tagged_hash(LEAF_TAG, self.place, sizes, self.key, self.value_hash)
-        return Summary(digest, 1, len(self.key) + self.value_bytes + ENTRY_OVERHEAD_BYTES)
+        return _leaf(self.place, self.key, self.value_bytes, self.value_hash)
 
 
 class End(Choice):
@@ -102,25 +104,18 @@ class Proof:
 
 
 @dataclass(frozen=True)
-class ProvenEntry:
-    place: Bytes32
-    key: bytes
-    value: bytes
-
-
-@dataclass(frozen=True)
 class RangeProof:
     """The entries in a range of places, with their neighbours and the subtrees to the left and to the right."""
 
     left: tuple[Step, ...]
     before: Leaf | None
-    entries: tuple[ProvenEntry, ...]
+    entries: tuple[Entry, ...]
     after: Leaf | None
     right: tuple[Step, ...]
 
 
 class ProvenRange(NamedTuple):
-    entries: list[Entry]
+    entries: tuple[Entry, ...]
     next: bytes | None
     """The place of the next entry in the range, if the proof ends before the range does."""
 
@@ -168,19 +163,18 @@ def verify_range(proof_bytes: bytes, root: bytes | None, first: bytes, last: byt
         raise ValueError("the proof ends before the range")
     if (proof.before is None and proof.left) or (proof.after is None and proof.right):
         raise ValueError("the proof has subtrees on a side where it says that the tree ends")
-    entries = [Entry(entry.place, entry.key, entry.value) for entry in proof.entries]
-    leaves = [(entry.place, summary_of(entry)) for entry in entries]
+    leaves = [(entry.place, summary_of(entry)) for entry in proof.entries]
     if proof.before is not None:
         leaves.insert(0, (proof.before.place, proof.before.summary))
     if proof.after is not None:
         leaves.append((proof.after.place, proof.after.summary))
     _check_root(fold(leaves, proof.left, proof.right), root)
     has_more = proof.after is not None and proof.after.place <= last
-    return ProvenRange(entries, proof.after.place if proof.after is not None and has_more else None)
+    return ProvenRange(proof.entries, proof.after.place if proof.after is not None and has_more else None)
 
 
 def summary_of(entry: Entry) -> Summary:
-    return Leaf(entry.place, entry.key, len(entry.value), tagged_hash(VALUE_TAG, entry.value)).summary
+    return _leaf(entry.place, entry.key, len(entry.value), tagged_hash(VALUE_TAG, entry.value))
 
 
 def fold(leaves: Iterable[tuple[bytes, Summary]], left: Sequence[Step] = (), right: Sequence[Step] = ()) -> bytes:
@@ -225,11 +219,16 @@ def _first_difference(a: bytes, b: bytes) -> int:
     return PLACE_BITS - (int.from_bytes(a, "big") ^ int.from_bytes(b, "big")).bit_length()
 
 
+def _leaf(place: bytes, key: bytes, value_bytes: int, value_hash: bytes) -> Summary:
+    digest = hashlib.sha256(_pack_leaf(LEAF_TAG, place, len(key), value_bytes) + key + value_hash).digest()
+    return Summary(digest, 1, len(key) + value_bytes + ENTRY_OVERHEAD_BYTES)
+
+
 def _parent(at: int, left: Summary, right: Summary) -> Summary:
     entries, size = left.entries + right.entries, left.size + right.size
     if entries > TOTAL_MAX or size > TOTAL_MAX:
         raise ValueError("the totals in the proof are too large")
-    return Summary(tagged_hash(INNER_TAG, at.to_bytes(2, "big"), left.encoded, right.encoded), entries, size)
+    return Summary(hashlib.sha256(_pack_inner(INNER_TAG, at, *left, *right)).digest(), entries, size)
 
 
 def _check_bits(steps: Sequence[Step], place: bytes | None = None, goes_right: bool = False) -> None:
