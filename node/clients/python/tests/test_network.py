@@ -12,6 +12,7 @@ import time
 import unittest
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from typing import Any
 from unittest import mock
 
@@ -142,6 +143,16 @@ class NetworkTest(unittest.TestCase):
         self.assertEqual([futures[at].result().status for at in (0, 2)], ["committed", "committed"])
         with self.assertRaises(ValueError):
             sender.send(Transfer("dave", 1))
+
+    def test_a_failure_among_the_payments_of_one_block(self) -> None:
+        with self.testnet.client() as client, Sender(client, key := self.testnet.key("bob")) as sender:
+            to, balance = self.testnet.key("carol").address, client.account(key.address).balance
+            futures = [sender.submit(Transfer(to, 2**60 if at == 30 else 1)) for at in range(60)]
+            self.assert_code("insufficient_balance", futures.pop(30).result)
+            for future in (futures[0], futures[29], futures[-1]):
+                found = client.transaction(future.result().id)
+                self.assertEqual(future.result(), replace(found, transaction=None, last_valid=None))
+            self.assertEqual(client.account(key.address).balance, balance - 59)
 
     def test_an_unknown_account_cannot_send(self) -> None:
         nobody = SecretKey.create()

@@ -8,7 +8,7 @@ import unittest
 from contextlib import suppress
 from unittest import mock
 
-from tests.fake_chain import FakeChain, FakeNode
+from tests.fake_chain import CHAIN_ID, FakeChain, FakeNode
 from tintype import Client, Put, SecretKey, Sender, UndecidedError, UnreachableError, sender, window
 from tintype.node import Node
 
@@ -43,6 +43,16 @@ class SlowChainTest(unittest.TestCase):
         self.assertEqual(len(self.chain.operations()), 150)
         self.assertEqual(repeated, [])
         self.assertLess(max(in_flight), 50)
+
+    def test_what_the_awaited_block_has_applied_is_not_sent_again(self):
+        with mock.patch.object(self.node, "request", wraps=self.node.request) as request:
+            results = [future.result(60) for future in self.submit(20, 1)]
+        posted = [call.args[1] for call in request.call_args_list if call.args[1:]]
+        self.assertEqual([body.count(bytes.fromhex(CHAIN_ID)) for body in posted], [20])
+        for number, result in enumerate(results):
+            transaction = self.chain.blocks[result.height][result.index]
+            self.assertEqual((transaction.id, transaction.operations[0].key), (result.id, b"%d" % number))
+            self.assertEqual((result.block_hash, result.verified), (self.chain.place(result.id)["block_hash"], False))
 
     def test_the_default_timeout_starts_over_with_each_block(self):
         make_block = self.chain.make_block

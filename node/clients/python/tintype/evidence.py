@@ -5,12 +5,14 @@ trust, verification starts from the genesis that hashes to the chain id for whic
 word of a node, so the results have `verified=False`.
 """
 
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 
 from .answers import Block, TransactionStatus
 from .blocks import Header
 from .client import Client
+from .codec import with_fields
 from .errors import Error, NotVerifiedError, RefusedError
 from .inclusion import with_proof
 from .inputs import checked_hash
@@ -51,6 +53,18 @@ class Evidence:
             # The answer to a repeated POST also says that the failure is not a new one.
             return replace(proven, message=status.message, help=status.help) if proven.code == status.code else proven
         return self._find_in_list(status)
+
+    def applied_beside(self, status: TransactionStatus, ids: Iterable[str]) -> Iterator[TransactionStatus]:
+        """The results of further transactions in the block of a verified `status`, up to the first that this block has
+        not applied. Only a node can say why one has failed."""
+        block = self._block_of(status)
+        places = {id: index for index, id in enumerate(block.transactions)}
+        place = {"height": block.height, "block_hash": block.hash}
+        applied = read_unproven(TransactionStatus, {**place, "status": "committed", "message": "applied"})
+        for id in ids:
+            if (index := places.get(id)) is None or block.outcomes[index] != "applied":
+                return
+            yield with_fields(applied, id=id, index=index, verified=block.verified)
 
     def user_of_nonce(self, sent: Transaction) -> TransactionStatus | None:
         """The transaction in a block that has used the nonce of `sent`. `None` if no node proves one."""

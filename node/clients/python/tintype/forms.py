@@ -6,7 +6,8 @@ text, which may be a secret that was pasted by mistake.
 """
 
 import re
-from collections.abc import Iterable
+from functools import reduce
+from operator import xor
 
 from .errors import InputError
 
@@ -23,6 +24,12 @@ _GENERATORS = (0x3B6A57B2, 0x26508E6D, 0x1EA119FA, 0x3D4233DD, 0x2A1462B3)
 _BECH32M_CONSTANT = 0x2BC830A3
 # A character has 5 bits, so 4 bits of padding follow the 256.
 _DATA_CHARS, _PADDING_BITS, _CHECKSUM_CHARS = 52, 4, 6
+# The last character before the checksum has that padding, which is zero.
+_DATA = re.compile(f"[{_ALPHABET}]{{{_DATA_CHARS - 1}}}[qs][{_ALPHABET}]{{{_CHECKSUM_CHARS}}}")
+_TO_GROUPS = bytes.maketrans(_ALPHABET.encode(), bytes(range(32)))
+_TO_BASE_32 = str.maketrans(_ALPHABET, "0123456789abcdefghijklmnopqrstuv")
+# What the division adds for each value of the 5 bits that overflow.
+_FEEDBACK = [reduce(xor, (one for bit, one in enumerate(_GENERATORS) if top >> bit & 1), 0) for top in range(32)]
 
 
 def parse_address(text: str) -> str:
@@ -75,38 +82,29 @@ def parse(text: object, prefix: str, name: str) -> str:
     found, _, data = text.partition("1")
     if found not in _MEANINGS or len(text) < BECH32_CHARS_MIN:
         raise InputError("malformed", f"{name} is neither 64 hex digits, nor begins with {prefix}1", help)
-    number = 0
-    for character in data[:_DATA_CHARS]:
-        number = number << 5 | max(_ALPHABET.find(character), 0)
-    number >>= _PADDING_BITS
-    # Encoding again checks the alphabet, the length, the padding and the checksum at once.
-    encoded = _encode(found, number)
-    if typed not in (encoded, encoded.upper()):
+    is_well_formed = typed in (text, text.upper()) and _DATA.fullmatch(data)
+    if not is_well_formed or _remainder(found, data.encode().translate(_TO_GROUPS)) != _BECH32M_CONSTANT:
         message = f"the checksum of {name} is wrong: a character is mistyped, missing, or in another case"
         raise InputError("malformed", message, "copy it again")
     if found != prefix:
         raise InputError("malformed", f"{name} is {_MEANINGS[found]}, not {wanted}", help)
-    return f"{number:064x}"
+    return f"{int(data[:_DATA_CHARS].translate(_TO_BASE_32), 32) >> _PADDING_BITS:064x}"
 
 
 def _encode(prefix: str, number: int) -> str:
     data = _groups(number << _PADDING_BITS, _DATA_CHARS)
-    expanded = [*(byte >> 5 for byte in prefix.encode()), 0, *(byte & 31 for byte in prefix.encode())]
-    checksum = _remainder([*expanded, *data, *[0] * _CHECKSUM_CHARS]) ^ _BECH32M_CONSTANT
+    checksum = _remainder(prefix, data + bytes(_CHECKSUM_CHARS)) ^ _BECH32M_CONSTANT
     return prefix + "1" + "".join(_ALPHABET[group] for group in data + _groups(checksum, _CHECKSUM_CHARS))
 
 
-def _groups(number: int, count: int) -> list[int]:
+def _groups(number: int, count: int) -> bytes:
     """The number in groups of 5 bits, the highest first."""
-    return [number >> 5 * place & 31 for place in reversed(range(count))]
+    return bytes(number >> 5 * place & 31 for place in reversed(range(count)))
 
 
-def _remainder(groups: Iterable[int]) -> int:
-    """Divides the polynomial with these coefficients by the generator of bech32's BCH code."""
-    remainder = 1
-    for group in groups:
-        overflow, remainder = divmod(remainder << 5 | group, 1 << 30)
-        for bit, generator in enumerate(_GENERATORS):
-            if overflow >> bit & 1:
-                remainder ^= generator
+def _remainder(prefix: str, groups: bytes) -> int:
+    """Divides the polynomial with the coefficients of the prefix and the groups by the generator of bech32's code."""
+    letters, remainder = prefix.encode(), 1
+    for group in (*[letter >> 5 for letter in letters], 0, *[letter & 31 for letter in letters], *groups):
+        remainder = (remainder & 0x1FFFFFF) << 5 ^ group ^ _FEEDBACK[remainder >> 25]
     return remainder

@@ -7,6 +7,7 @@ repeats a value, which may be a secret.
 
 import dataclasses
 import operator
+import re
 import types
 import typing
 from collections.abc import Callable, Collection, Sequence
@@ -23,6 +24,7 @@ from .keys import ADDRESS, PUBLIC_KEY, SEED, SecretKey, role_in_this_program
 Roles = Callable[[str], str | None]
 
 _WANTED_ROLES = {ADDRESS_PREFIX: ADDRESS, PUBLIC_KEY_PREFIX: PUBLIC_KEY}
+_SURROGATE = re.compile("[\ud800-\udfff]")
 _Binary = bytes | bytearray | memoryview
 
 
@@ -45,7 +47,7 @@ def checked(kind: Any, value: object, name: str, roles: Roles = only_seeds) -> A
     if not isinstance(value, kind):
         help = "pass several operations as `send(*operations)`" if isinstance(value, list | tuple) else ""
         raise wrong_type(name, kind.__name__, value, help if issubclass(kind, Choice) else "")
-    if isinstance(value, str) and any("\ud800" <= character <= "\udfff" for character in value):
+    if isinstance(value, str) and _SURROGATE.search(value):
         raise InputError("malformed", f"{name} is not valid Unicode")
     if kind in (str, bool):
         return value
@@ -55,7 +57,7 @@ def checked(kind: Any, value: object, name: str, roles: Roles = only_seeds) -> A
         if variant is None:
             raise wrong_type(name, f"one of the kinds of {kind.__name__}", value)
         kind = variant
-    return kind(*(checked(hint, getattr(value, field), f"`{field}` of {name}", roles) for field, hint in _fields(kind)))
+    return kind(*[checked(hint, getattr(value, field), f"`{field}` of {name}", roles) for field, hint in _fields(kind)])
 
 
 def checked_height(height: int | None, name: str) -> int | None:
@@ -85,9 +87,10 @@ def checked_secret_key(key: SecretKey) -> SecretKey:
 
 def role_for(key: SecretKey, digits: str) -> str | None:
     """Which part of the signing key, or of another in this program, lower-case hex is."""
-    parts = (("address", ADDRESS), ("public_key", PUBLIC_KEY), ("seed", SEED))
-    own = (role for name, role in parts if getattr(key, name, None) == digits)
-    return next(own, None) or role_in_this_program(digits)
+    for name, role in (("address", ADDRESS), ("public_key", PUBLIC_KEY), ("seed", SEED)):
+        if getattr(key, name, None) == digits:
+            return role
+    return role_in_this_program(digits)
 
 
 def refuse_seed(key: SecretKey, content: bytes, name: str) -> None:
@@ -103,7 +106,7 @@ def wrong_type(name: str, wanted: str, value: object, help: str = "") -> InputEr
 
 
 def _integer(value: object, size: int, name: str) -> int:
-    if isinstance(value, bool) or not isinstance(value, SupportsIndex):
+    if type(value) is not int and (isinstance(value, bool) or not isinstance(value, SupportsIndex)):
         raise wrong_type(name, "int", value)
     number = operator.index(value)
     if not 0 <= number < 1 << 8 * size:

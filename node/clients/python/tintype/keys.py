@@ -56,7 +56,7 @@ class SecretKey:
     def _set_account(self, account: str) -> None:
         self.address: str = account
         self.signs_for = None if account == address_of(self.public_key) else account
-        for digits in self._parts():
+        for digits in (address_of(self.public_key), account, self.public_key, self.seed):
             _held.setdefault(digits, self)
 
     def for_account(self, account: str) -> SecretKey:
@@ -118,10 +118,6 @@ class SecretKey:
         s = (_number(first[32:]) + (k - other) % zip215.ORDER * secret) % zip215.ORDER
         return (first[:32] + s.to_bytes(32, "little")).hex()
 
-    def _parts(self) -> dict[str, str]:
-        own = address_of(self.public_key)
-        return {own: ADDRESS, self.address: ADDRESS, self.public_key: PUBLIC_KEY, self.seed: SEED}
-
     def __repr__(self) -> str:
         return f"SecretKey(of {self.address})"
 
@@ -155,8 +151,9 @@ def _read(content: str | bytes, name: str, passphrase: str | bytes | None) -> tu
 
 def role_in_this_program(digits: str) -> str | None:
     """Which part of a key that the program holds these lower-case hex digits are, if any."""
-    key = _held.get(digits)
-    return None if key is None else key._parts()[digits]
+    if (key := _held.get(digits)) is None:
+        return None
+    return {key.public_key: PUBLIC_KEY, key.seed: SEED}.get(digits, ADDRESS)
 
 
 def was_made_here(address: str) -> bool:

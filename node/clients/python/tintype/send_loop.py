@@ -7,7 +7,7 @@ hands out the nonces, and a thread repeats these steps until every transaction i
 1. Sign new transactions with the next nonces, as far as the window has room: a few seconds of work.
 2. Send the undecided transactions to one node, in the order of their nonces, except those that wait there already. For
    each, the node says whether it waits, is in a block, or was refused. So this request both sends and asks.
-3. Wait until the first of them is in a block. The account's nonce then shows which others are decided, too.
+3. Wait until the first of them is in a block. That block and the account's nonce show which others are decided, too.
 
 If the node does not answer or makes no progress, the next node gets the same bytes. Only a node's
 well-formed verdict on this very transaction counts as an answer: after a proxy's error page, for
@@ -272,7 +272,7 @@ class SendLoop(SendQueue):
     def _sign(self, submission: Submission, nonce: int) -> None:
         """Adds a version with this nonce."""
         operations = submission.operations if submission.error is None else (Transfer(self._key.address, 0),)
-        last_valid = self._height + VALID_BLOCKS_MIN + secrets.randbelow(VALID_BLOCKS_SPREAD)
+        last_valid = self._height + VALID_BLOCKS_MIN + secrets.randbits(32) % VALID_BLOCKS_SPREAD
         chain, is_salted = self.evidence().chain, can_salt(self._key)
         transaction = Transaction._sign_checked(self._key, chain, nonce, last_valid, operations, is_salted)
         if self._on_signed is not None:
@@ -328,12 +328,15 @@ class SendLoop(SendQueue):
             return not self._apply(node, first, status) and (first.outcome is not None or not first.versions)
         self._settle(first, status)
         if len(waiting) > 1:
-            # The next request asks what became of those whose nonces are used.
+            # The next request asks what became of those whose nonces are used, unless this block has applied them.
             next_unused = self.evidence().reads.account(self._key.address).nonce
             decided = [first, *(one for one in waiting[1:] if one.versions[-1].nonce < next_unused)]
             for submission in decided:
                 submission.pending_at.clear()
             self._window.record(sum(submission.size for submission in decided))
+            applied = self.evidence().applied_beside(status, (one.versions[-1].id for one in decided[1:]))
+            for submission, result in zip(decided[1:], applied, strict=False):
+                self._settle(submission, result)
         return True
 
     def _forget_pending(self, node: Node) -> None:

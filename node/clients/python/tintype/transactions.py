@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from functools import cached_property, partial
 
 from .blocks import MIGRATED_PROTOCOL, PROTOCOL_VERSION
-from .codec import U64, Hash, Signature, decode, encode, encode_as, tagged_hash
+from .codec import U64, Hash, Signature, decode, encode, encode_as, tagged_hash, with_fields
 from .inputs import Roles, checked, checked_secret_key, only_seeds, refuse_seed, role_for, wrong_type
 from .keys import SecretKey, address_of, verify
 from .meaning import account_named_by, naming_account
@@ -77,11 +77,10 @@ class Transaction:
         operations = naming_account(key, operations)
         unsigned = cls(chain, key.public_key, nonce, last_valid, operations, "00" * SIGNATURE_BYTES)
         sign = key._sign_salted if is_salted else key.sign
-        content = unsigned._signed_content
-        signed = cls(chain, key.public_key, nonce, last_valid, operations, sign(SIGNED_TAG, content))
+        content = encode(unsigned)[:-SIGNATURE_BYTES]
+        signature = sign(SIGNED_TAG, content)
         # This saves a sender of thousands the second encoding.
-        vars(signed)["encoded"] = content + encode_as(Signature, signed.signature)
-        return signed
+        return with_fields(unsigned, signature=signature, encoded=content + encode_as(Signature, signature))
 
     @classmethod
     def decode(cls, encoded: bytes, *, protocol: int = PROTOCOL_VERSION) -> Transaction:
@@ -119,9 +118,5 @@ class Transaction:
         """The canonical encoding."""
         return encode(self)
 
-    @property
-    def _signed_content(self) -> bytes:
-        return self.encoded[:-SIGNATURE_BYTES]
-
     def has_valid_signature(self) -> bool:
-        return verify(self.public_key, SIGNED_TAG, self._signed_content, self.signature)
+        return verify(self.public_key, SIGNED_TAG, self.encoded[:-SIGNATURE_BYTES], self.signature)
