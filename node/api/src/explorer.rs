@@ -5,17 +5,20 @@
 //! script but its own. It may send requests only to its node, to the node's remotes and, in a testnet, to other programs on this machine,
 //! because the other nodes run there.
 
-use super::{Api, error::ApiError};
+use super::{
+    Api,
+    compression::{accepts_gzip, gzip},
+    error::ApiError,
+};
 use axum::{
     body::Bytes,
     extract::State,
     http::{HeaderMap, HeaderValue, Uri, header},
     response::{IntoResponse, Response},
 };
-use flate2::{Compression, write::GzEncoder};
+use flate2::Compression;
 use ledger::units::TimestampMs;
 use std::{
-    io::Write,
     sync::OnceLock,
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
@@ -47,12 +50,7 @@ impl Explorer {
     }
 
     fn compressed(&self) -> &[Bytes] {
-        let compress = |(_, content): &(&str, &[u8])| {
-            let mut encoder = GzEncoder::new(Vec::new(), Compression::best());
-            // Writing to memory cannot fail.
-            let _ = encoder.write_all(content);
-            Bytes::from(encoder.finish().unwrap_or_default())
-        };
+        let compress = |(_, content): &(&str, &[u8])| gzip(content, Compression::best());
         self.compressed
             .get_or_init(|| self.files.iter().map(compress).collect())
     }
@@ -70,11 +68,8 @@ pub(super) async fn file(
         let message = format!("there is no file {}", super::extract::shortened(path));
         return Err(ApiError::not_found(message, "open the page `/`"));
     };
-    let accepted = headers.get(header::ACCEPT_ENCODING);
-    let accepts_gzip =
-        accepted.is_some_and(|names| names.as_bytes().windows(4).any(|w| w == b"gzip"));
     // The page itself is not always the same, and too small to compress.
-    let is_compressed = accepts_gzip && path != PAGE;
+    let is_compressed = accepts_gzip(&headers) && path != PAGE;
     let mut response = match path {
         PAGE if uri.path() == PAGE => {
             // Its links are relative to `/`.

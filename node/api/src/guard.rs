@@ -55,6 +55,8 @@ const REPLAYS_MAX: usize = 4;
 const OPENINGS_MAX: usize = 4;
 /// Most queries and dry runs that run programs at once. They cost their clients nothing.
 const PROGRAMS_MAX: usize = 1;
+/// Most answers that are compressed at once. Further ones are sent as they are.
+const COMPRESSIONS_MAX: usize = 4;
 /// Most snapshots taken at once on request.
 const SNAPSHOTS_MAX: usize = 1;
 /// Memory for all large bodies together, in bytes. A body counts from its head until its answer.
@@ -94,6 +96,7 @@ pub(super) struct Limits {
     openings: Arc<Semaphore>,
     client_openings: ClientSemaphores,
     pub programs: Arc<Semaphore>,
+    pub compressions: Arc<Semaphore>,
     bodies: Arc<SlotPool>,
     short_bodies: Arc<SlotPool>,
 }
@@ -113,6 +116,7 @@ impl Default for Limits {
             openings: semaphore(OPENINGS_MAX),
             client_openings: ClientSemaphores::new(OPENINGS_MAX),
             programs: semaphore(PROGRAMS_MAX),
+            compressions: semaphore(COMPRESSIONS_MAX),
             bodies: SlotPool::new(BODIES_BYTES_MAX),
             short_bodies: SlotPool::new(SHORT_BODIES_BYTES_MAX),
         }

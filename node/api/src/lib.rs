@@ -22,6 +22,7 @@ mod access;
 mod blocks;
 mod body;
 mod codes;
+mod compression;
 mod dry_run;
 mod encoded;
 mod error;

@@ -3,7 +3,7 @@
 use super::{
     Api,
     access::Authenticated,
-    blocks, encoded,
+    blocks, compression, encoded,
     error::ApiError,
     events, explorer,
     extract::{Call, Path},
@@ -205,6 +205,7 @@ pub(super) fn router(api: Api) -> Router {
         .method_not_allowed_fallback(wrong_method)
         .layer(Extension(Arc::new(description)))
         .layer(from_fn(error_documents))
+        .layer(from_fn_with_state(api.clone(), compression::compress_large))
         .layer(from_fn_with_state(api.clone(), super::abandoned::refuse))
         .layer(from_fn_with_state(api.clone(), super::access::check_token))
         .layer(from_fn_with_state(

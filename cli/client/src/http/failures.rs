@@ -26,7 +26,7 @@ pub(super) fn is_closed(error: &ureq::Error) -> bool {
     ];
     // ureq reports an end within the size line of a chunk as a stall.
     matches!(error, ureq::Error::BodyStalled)
-        || matches!(error, ureq::Error::Io(error) if closed.contains(&error.kind()))
+        || matches!(error, ureq::Error::Io(error) | ureq::Error::Decompress(_, error) if closed.contains(&error.kind()))
 }
 
 /// The error for a request to `node` that got no answer.

@@ -38,14 +38,18 @@ use std::{
     sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
-use ureq::{Agent, Body, RequestBuilder, SendBody, http::Response};
+use ureq::{
+    Agent, Body, RequestBuilder, SendBody,
+    http::{Response, header::ACCEPT_ENCODING},
+};
 use watched_stream::PROBE_INTERVAL;
 
 /// How long a node may be silent by default.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// What a request gets at or near the deadline, so that a very short timeout still sends.
 const REQUEST_TIMEOUT_MIN: Duration = Duration::from_millis(500);
-/// The largest response is a block with many transactions.
+/// The largest response is a block with many transactions. ureq applies this limit both before and
+/// after it decompresses a body.
 const RESPONSE_BYTES_MAX: u64 = 64 << 20;
 
 /// The result of a lookup.
@@ -278,7 +282,9 @@ impl Client {
             };
             let request = match patience {
                 Some(patience) => self.paced(&agent, request, patience),
+                // A proxy that compresses a stream holds its events back.
                 None => request
+                    .header(ACCEPT_ENCODING, "identity")
                     .config()
                     .timeout_per_read(Some(PROBE_INTERVAL))
                     .build(),

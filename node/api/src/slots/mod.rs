@@ -236,6 +236,13 @@ pub(super) struct Client {
     pub(super) connection: Connection,
 }
 
+impl Client {
+    /// Whether the client is on this machine. [`limit_address`] turns `::1` into `::`.
+    pub(super) const fn is_local(&self) -> bool {
+        self.address.is_loopback() || self.address.is_unspecified()
+    }
+}
+
 impl Default for Client {
     fn default() -> Self {
         Self {

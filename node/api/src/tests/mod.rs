@@ -2,6 +2,7 @@
 
 mod bad;
 mod bounds;
+mod compression;
 mod description;
 mod explorer;
 mod fake;
