@@ -21,9 +21,13 @@ impl<'a, W: Write> CsvWriter<'a, W> {
     }
 
     pub fn row(&mut self, object: &impl Serialize) -> io::Result<()> {
+        self.json_row(&serde_json::to_string(object)?)
+    }
+
+    /// Like [`Self::row`], for the text of an object.
+    pub fn json_row(&mut self, json: &str) -> io::Result<()> {
         // A `Value` cannot hold every number.
-        let json = serde_json::to_string(object)?;
-        let fields: BTreeMap<&str, &RawValue> = serde_json::from_str(&json)?;
+        let fields: BTreeMap<&str, &RawValue> = serde_json::from_str(json)?;
         let cells = self
             .columns
             .iter()

@@ -1,6 +1,8 @@
 //! Lists records in the order of their keys. Each record is proven, but not that none is missing.
 
-use crate::{Client, Lookup, ProofChecker, Result, paths, proof_checker::WantedState, query};
+use crate::{
+    Client, ListEnd, Lookup, ProofChecker, Result, paths, proof_checker::WantedState, query,
+};
 use api_types::{RecordRange, Space, SpaceRecord, StateProof};
 use ledger::{
     light::VerifiedState,
@@ -37,19 +39,47 @@ pub fn get_range(
     limit: usize,
     height: Option<Height>,
 ) -> Result<RecordsInOrder> {
+    let mut records = Vec::new();
+    let end = visit_range(checker, client, (space, range), limit, height, |page| {
+        records.extend(page);
+        Ok(())
+    })?;
+    Ok(RecordsInOrder {
+        records,
+        next: end.next,
+        state_proof: end.state_proof,
+        verified: end.verified,
+    })
+}
+
+/// Like [`get_range`], but passes each page to `on_page`. Only the result says whether they were proven.
+///
+/// # Errors
+/// Those of [`get_range`], and of `on_page`.
+pub fn visit_range(
+    checker: &ProofChecker<'_>,
+    client: &Client,
+    (space, range): (&str, &KeyRange),
+    limit: usize,
+    height: Option<Height>,
+    mut on_page: impl FnMut(Vec<SpaceRecord>) -> Result,
+) -> Result<ListEnd> {
     let page = |range: &KeyRange, limit, height| {
         checker.read_state(height, |wanted| {
             get_page(checker, client, (space, range), limit, (height, wanted))
         })
     };
-    let mut all = page(range, limit, height)?;
-    while let Some(next) = all.next.clone().filter(|_| all.records.len() < limit) {
-        let (rest, height) = (range.clone().continued_at(next), all.state_proof.height);
-        let page = page(&rest, limit - all.records.len(), Some(height))?;
-        all.records.extend(page.records);
-        (all.next, all.verified) = (page.next, all.verified && page.verified);
+    let (records, mut end) = page(range, limit, height)?;
+    let mut count = records.len();
+    on_page(records)?;
+    while let Some(next) = end.next.clone().filter(|_| count < limit) {
+        let (rest, height) = (range.clone().continued_at(next), end.state_proof.height);
+        let (records, page) = page(&rest, limit - count, Some(height))?;
+        count += records.len();
+        on_page(records)?;
+        (end.next, end.verified) = (page.next, end.verified && page.verified);
     }
-    Ok(all)
+    Ok(end)
 }
 
 fn path(space: &str, range: &KeyRange, limit: usize, height: Option<Height>) -> String {
@@ -72,7 +102,7 @@ fn get_page(
     (space, range): (&str, &KeyRange),
     limit: usize,
     (height, wanted): (Option<Height>, WantedState),
-) -> Result<RecordsInOrder> {
+) -> Result<(Vec<SpaceRecord>, ListEnd)> {
     let limit = limit.min(PAGE_RECORDS_MAX);
     let page: RecordRange = match client.lookup(&path(space, range, limit, height))? {
         Lookup::Found(page) => page,
@@ -104,12 +134,15 @@ fn get_page(
             .entry::<entries::Space>(space, proof)
             .map_err(|e| e.to_string())
     })?;
-    Ok(RecordsInOrder {
+    let end = ListEnd {
         next: page.next_hex.and_then(|_| keys.pop()),
-        records: page.records.into_iter().map(|one| one.record).collect(),
         state_proof: page.state_proof,
         verified: verified.is_some(),
-    })
+    };
+    Ok((
+        page.records.into_iter().map(|one| one.record).collect(),
+        end,
+    ))
 }
 
 fn check_records(

@@ -52,6 +52,8 @@ pub use http::{
 };
 pub use inclusion::proven_receipt;
 pub use joined_history::{JoinedHistory, MissingHeights, get_joined_history, get_program_history};
+#[doc(hidden)]
+pub use key_range::visit_range;
 pub use key_range::{RecordsInOrder, get_range};
 pub use ledger;
 pub use node_address::is_node_address;
@@ -71,6 +73,8 @@ pub use programs::{
     query_program,
 };
 pub use proof_checker::{ProofChecker, light_block, light_block_or_later};
+#[doc(hidden)]
+pub use records::{ListEnd, visit_records};
 pub use records::{SpaceRecords, get_first_records, get_records};
 pub use references::{get_reference, get_unit};
 #[doc(inline)]

@@ -22,6 +22,17 @@ pub struct SpaceRecords {
     pub verified: bool,
 }
 
+/// What is known of a list of records after its last page.
+#[derive(Clone, Debug)]
+pub struct ListEnd {
+    /// The key after the records, if a limit has ended the list.
+    pub next: Option<Vec<u8>>,
+    /// The state that they are from.
+    pub state_proof: StateProof,
+    /// Whether all pages are proven.
+    pub verified: bool,
+}
+
 /// Requests all records of a space, at this height or else the latest one.
 ///
 /// # Errors
@@ -48,12 +59,40 @@ pub fn get_first_records(
     limit: usize,
     height: Option<Height>,
 ) -> Result<SpaceRecords> {
+    let mut records = Vec::new();
+    let end = visit_records(checker, client, space, height, |page| {
+        let key = |record: &SpaceRecord| hex::decode(&record.key_hex).unwrap_or_default();
+        records.extend(page.into_iter().filter(|one| range.contains(&key(one))));
+        if records.len() / 2 > limit {
+            keep_first(&mut records, range, limit);
+        }
+        Ok(())
+    })?;
+    keep_first(&mut records, range, limit);
+    Ok(SpaceRecords {
+        records,
+        state_proof: end.state_proof,
+        verified: end.verified,
+    })
+}
+
+/// Like [`get_records`], but passes each page to `on_page`, in the order of the keys' hashes. Only
+/// the result says whether the pages were all there is, and proven.
+///
+/// # Errors
+/// Those of [`get_records`], and of `on_page`.
+pub fn visit_records(
+    checker: &ProofChecker<'_>,
+    client: &Client,
+    space: &str,
+    height: Option<Height>,
+    mut on_page: impl FnMut(Vec<SpaceRecord>) -> Result,
+) -> Result<ListEnd> {
     // The answer for the space determines the height of all pages.
     let height = height.map(|height| height.0);
     let path = paths::space(space) + &query(height, &["proof=true"]);
     let (found, mut verified) = checker.get_verified::<Space>(&path, space)?;
     let state_proof = found.state_proof;
-    let mut records = Vec::new();
     let mut after = None;
     loop {
         let (page, proven) = get_page(checker, client, space, state_proof.height, after.as_ref())?;
@@ -63,15 +102,10 @@ pub fn get_first_records(
         }
         verified &= proven.is_some();
         let next = proven.as_ref().map_or(page.next_after, |p| p.next_after);
-        let found = match proven {
+        on_page(match proven {
             Some(proven) => proven_records(checker, proven, &page.records)?,
             None => page.records,
-        };
-        let key = |record: &SpaceRecord| hex::decode(&record.key_hex).unwrap_or_default();
-        records.extend(found.into_iter().filter(|one| range.contains(&key(one))));
-        if records.len() / 2 > limit {
-            keep_first(&mut records, range, limit);
-        }
+        })?;
         // Places must increase from page to page. Otherwise a faulty node could keep this loop running forever.
         match next {
             Some(next) if after.is_some_and(|after| next <= after) => {
@@ -82,9 +116,8 @@ pub fn get_first_records(
             None => break,
         }
     }
-    keep_first(&mut records, range, limit);
-    Ok(SpaceRecords {
-        records,
+    Ok(ListEnd {
+        next: None,
         state_proof,
         verified,
     })

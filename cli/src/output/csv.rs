@@ -8,6 +8,8 @@ use std::{collections::BTreeMap, io};
 /// A JSON object whose values stay as they were written, however large or deep.
 type Fields<'a> = BTreeMap<&'a str, &'a RawValue>;
 
+type WriteRows<'a> = dyn FnMut(&mut CsvWriter<'static, &mut dyn io::Write>) -> io::Result<()> + 'a;
+
 /// The field of a document that has its list, and the fields of an item that become columns.
 #[derive(Clone, Copy, Debug)]
 pub struct CsvList {
@@ -28,24 +30,32 @@ impl CsvList {
         let fields: Fields = serde_json::from_str(document)?;
         let field = |name| fields.get(name).map_or("null", |json| json.get());
         let items: Vec<&RawValue> = serde_json::from_str(field(self.field))?;
-        out.stream(&mut |to| {
-            let mut writer = self.writer(to)?;
+        self.print_rows(out, field("verified") != "false", &mut |writer| {
             for item in &items {
                 match self.columns.contains(&"operations") {
                     true => decoded(item)?.map_or(Ok(()), |item| writer.row(&item))?,
                     false if self.field == "lines" => {
                         writer.row(&statement_line(item, &fields)?)?
                     }
-                    false => writer.row(item)?,
+                    false => writer.json_row(item.get())?,
                 }
             }
+            Ok(())
+        });
+        Ok(())
+    }
+
+    /// Prints the header, and the rows that `write` writes.
+    pub(crate) fn print_rows(self, out: Output, verified: bool, write: &mut WriteRows<'_>) {
+        out.stream(&mut |to| {
+            let mut writer = self.writer(to)?;
+            write(&mut writer)?;
             writer.finish()
         });
         // A table has no place for this.
-        if field("verified") == "false" {
+        if !verified {
             out.note("warning: the list is not verified");
         }
-        Ok(())
     }
 }
 

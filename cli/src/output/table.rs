@@ -9,29 +9,42 @@ const COLUMN_CHARACTERS_MAX: usize = 256;
 
 /// Formats rows under headers. Each column is as wide as its widest cell, and no cell is cut.
 pub fn table(headers: &[&str], rows: &[Vec<String>]) -> String {
-    let headers: Vec<String> = headers.iter().map(|&h| h.to_owned()).collect();
-    let escaped = |row: &Vec<String>| row.iter().map(|cell| visible(cell).into_owned()).collect();
-    let rows: Vec<Vec<String>> = rows.iter().map(escaped).collect();
-    let mut widths = vec![0; headers.len()];
-    for row in std::iter::once(&headers).chain(&rows) {
-        for (width, cell) in widths.iter_mut().zip(row) {
-            let length = cell.chars().count();
+    let mut columns = Columns::new(headers);
+    for row in rows {
+        columns.fit(row);
+    }
+    let lines = rows.iter().map(|row| columns.line(row));
+    std::iter::once(columns.line(headers))
+        .chain(lines)
+        .collect()
+}
+
+/// The widths of a table's columns, for rows that are not all in memory.
+pub(crate) struct Columns(Vec<usize>);
+
+impl Columns {
+    pub fn new(headers: &[&str]) -> Self {
+        let mut columns = Self(vec![0; headers.len()]);
+        columns.fit(headers);
+        columns
+    }
+
+    /// Widens the columns for a row.
+    pub fn fit(&mut self, row: &[impl AsRef<str>]) {
+        for (width, cell) in self.0.iter_mut().zip(row) {
+            let length = visible(cell.as_ref()).chars().count();
             if length <= COLUMN_CHARACTERS_MAX {
                 *width = length.max(*width);
             }
         }
     }
-    let mut text = String::new();
-    for row in std::iter::once(&headers).chain(&rows) {
-        let cells: Vec<String> = row
-            .iter()
-            .zip(&widths)
-            .map(|(cell, &width)| format!("{cell:width$}"))
-            .collect();
-        text.push_str(cells.join("  ").trim_end());
-        text.push('\n');
+
+    /// Formats a row, with its line break.
+    pub fn line(&self, row: &[impl AsRef<str>]) -> String {
+        let cells = row.iter().map(|cell| visible(cell.as_ref())).zip(&self.0);
+        let cells = Vec::from_iter(cells.map(|(cell, &width)| format!("{cell:width$}")));
+        format!("{}\n", cells.join("  ").trim_end())
     }
-    text
 }
 
 pub fn or_dash<T: ToString>(value: Option<T>) -> String {

@@ -121,14 +121,15 @@ impl Query<'_> {
         Ok(self.checker.get_verified(&path, name)?)
     }
 
-    /// Prints an answer about a state. Its document gets the fields that name this state, and the
-    /// proof if `--proof` is given.
-    fn print(
-        &self,
-        (state, verified): Proven<'_>,
-        mut document: Value,
-        text: &dyn Fn() -> String,
-    ) -> Result {
+    /// Prints an answer about a state.
+    fn print(&self, proven: Proven<'_>, document: Value, text: &dyn Fn() -> String) -> Result {
+        let document = self.with_trust_path(self.with_state(proven, document))?;
+        self.context.out.result(&document, text);
+        Ok(())
+    }
+
+    /// Adds the fields that name the state, and the proof if `--proof` is given.
+    fn with_state(&self, (state, verified): Proven<'_>, mut document: Value) -> Value {
         document["height"] = json!(state.height);
         document["state_root"] = json!(state.state_root);
         document["verified"] = verified.into();
@@ -139,10 +140,7 @@ impl Query<'_> {
         } else if let Some(age) = self.checker.excess_age() {
             document["age_seconds"] = age.as_secs().into();
         }
-        self.context
-            .out
-            .result(&self.with_trust_path(document)?, text);
-        Ok(())
+        document
     }
 
     /// With `--proof`, keeps only what is proven, and adds the headers that lead from the genesis to

@@ -1,18 +1,17 @@
 //! `tintype query space`: shows a space, or lists its records.
 
+mod list;
+
 use super::{Query, QueryArgs, typed::key_bytes};
 use crate::{
     failure::{Failure, Result},
     nodes::context::Context,
-    output::table::{fields, grouped, table},
+    output::table::grouped,
 };
 use clap::Args;
-use client::{SpaceRecords, api, get_first_records, get_range, paths, saved_proof::AbsentEntry};
-use ledger::{state::key_order::KeyRange, text::shown::key_text, units::Height};
+use client::{api, paths, saved_proof::AbsentEntry};
+use ledger::state::key_order::KeyRange;
 use serde_json::json;
-
-/// The records in a list without --limit, --all and --csv.
-const LIMIT_DEFAULT: usize = 100;
 
 #[derive(Clone, Debug, Args)]
 pub struct SpaceArgs {
@@ -75,7 +74,7 @@ pub(super) fn run(context: &Context, space: &SpaceArgs, args: &QueryArgs) -> Res
         return args.read(context, &|query| show_space(query, &space.space));
     }
     let range = space.range()?;
-    args.read(context, &|query| list_records(query, space, &range))
+    args.read(context, &|query| list::run(query, space, &range))
 }
 
 fn show_space(query: &Query<'_>, name: &str) -> Result {
@@ -101,71 +100,6 @@ fn show_space(query: &Query<'_>, name: &str) -> Result {
     query.print_entry((&space.state_proof, verified), document, &pairs)
 }
 
-/// The first records of a range, and the key after them.
-fn get_list(
-    query: &Query<'_>,
-    space: &SpaceArgs,
-    range: &KeyRange,
-) -> Result<(SpaceRecords, Option<Vec<u8>>)> {
-    let (checker, client, height) = (query.checker, query.client, query.args.height.map(Height));
-    let limit = space.limit.and_then(|limit| usize::try_from(limit).ok());
-    if !space.all {
-        let is_export = query.context.out.csv().is_some();
-        let limit = limit.unwrap_or(if is_export { usize::MAX } else { LIMIT_DEFAULT });
-        let found = get_range(checker, client, (&space.space, range), limit, height)?;
-        let list = SpaceRecords {
-            records: found.records,
-            state_proof: found.state_proof,
-            verified: found.verified,
-        };
-        return Ok((list, found.next));
-    }
-    let key = |record: &api::SpaceRecord| hex::decode(&record.key_hex).unwrap_or_default();
-    let with_next = limit.map_or(usize::MAX, |limit| limit + 1);
-    let mut list = get_first_records(checker, client, (&space.space, range), with_next, height)?;
-    let next = limit.and_then(|limit| list.records.get(limit)).map(key);
-    list.records.truncate(limit.unwrap_or(usize::MAX));
-    Ok((list, next))
-}
-
-/// Lists records of a space at one height.
-fn list_records(query: &Query<'_>, space: &SpaceArgs, range: &KeyRange) -> Result {
-    let (name, (list, next)) = (&space.space, get_list(query, space, range)?);
-    let (records, state, verified) = (list.records, &list.state_proof, list.verified);
-    let (next_hex, is_complete) = (next.as_ref().map(hex::encode), verified && space.all);
-    let rest = next.clone().map(|next| range.clone().continued_at(next));
-    let next = next.map(|key| String::from_utf8_lossy(&key).into_owned());
-    let document = json!({
-        "space": name,
-        "records": records,
-        "next": next,
-        "next_hex": next_hex,
-        "complete": is_complete,
-    });
-    let complete = match (is_complete, verified) {
-        (true, _) => "yes: proven that no record is missing",
-        (false, true) => "not proven: the node may have left records out; --all proves it",
-        (false, false) => "not proven",
-    };
-    let more = rest.map(|rest| {
-        let options = options_for(&rest, space.hex);
-        let height = state.height;
-        format!("\nThere are more. Give these options to continue: --height={height} {options}\n")
-    });
-    let mut pairs = vec![
-        ("space", name.clone()),
-        ("records", grouped(records.len() as u64)),
-    ];
-    pairs.extend(query.state_pairs((state, verified)));
-    pairs.push(("complete", complete.into()));
-    let text = || fields(&pairs) + &record_table(&records) + more.as_deref().unwrap_or_default();
-    query.print((state, verified), document, &text)?;
-    if let Some(more) = more.filter(|_| query.context.out.csv().is_some()) {
-        query.context.out.note(more.trim());
-    }
-    Ok(())
-}
-
 /// The options that select the keys of a range. They are in hex unless a shell passes all as they are.
 fn options_for(range: &KeyRange, wants_hex: bool) -> String {
     let prefix = Some(&range.prefix).filter(|prefix| !prefix.is_empty());
@@ -183,20 +117,6 @@ fn options_for(range: &KeyRange, wants_hex: bool) -> String {
     });
     let options: Vec<String> = options.chain(is_hex.then(|| "--hex".into())).collect();
     options.join(" ")
-}
-
-fn record_table(records: &[api::SpaceRecord]) -> String {
-    let row = |r: &api::SpaceRecord| {
-        let value = r.value.clone();
-        vec![
-            key_text(&r.key, &r.key_hex),
-            value.unwrap_or_else(|| format!("0x{}", r.value_hex)),
-            r.version.to_string(),
-            grouped(r.written_at.0),
-        ]
-    };
-    let rows: Vec<Vec<String>> = records.iter().map(row).collect();
-    table(&["KEY", "VALUE", "VERSION", "WRITTEN-AT"], &rows)
 }
 
 #[cfg(test)]
