@@ -261,13 +261,13 @@ def first_payment(user: User) -> Outcome:
         host.program(user.program).run("testnet down")
 
 
-def refusal(user: User, line: str, template: str, code: str) -> Outcome:
+def refusal(user: User, line: str, template: str, *codes: str) -> Outcome:
     """Half of the file is one name, and half is a list of zeros. The bytes of this job are those of the error."""
     half = user.bench.size * WRONG_BYTES_PER_RECORD // 2
     field = f'"{"n" * half}":[{"0," * (half // 2)}0]'
     (user.bench.nodes.client.folder / "wrong.json").write_text(template.replace("FIELD", field))
     printed, usage = user.bench.measure(user.command(f"--json {line} wrong.json"), "".join)
-    assert json.loads(printed)["error"]["code"] == code, f"the answer is {printed:.300}"
+    assert json.loads(printed)["error"]["code"] in codes, f"the answer is {printed:.300}"
     return 1, replace(usage, traffic_bytes=len(printed))
 
 
@@ -276,7 +276,7 @@ def wrong_answer(user: User) -> Outcome:
 
 
 def wrong_batch(user: User) -> Outcome:
-    return refusal(user, "tx batch", '[{"kind":"transfer",FIELD}]', "usage")
+    return refusal(user, "tx batch", '[{"kind":"transfer",FIELD}]', "usage", "too_large")
 
 
 @dataclass

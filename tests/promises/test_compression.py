@@ -63,8 +63,8 @@ class BetweenHosts(unittest.TestCase):
 
     def test_other_answers_stay_plain_and_nothing_is_compressed_twice(self) -> None:
         self.assertFalse(self.is_compressed(self.desk, f"{self.url}/v1/status", GZIP))
-        refused = [*curl(None, None), "--header", GZIP, "--json", json.dumps(["00"] * 500), f"{self.url}/v1/transactions"]
-        self.assertEqual(len(json.loads(self.desk.run(refused))), 500)
+        post = [*curl(None, None), "--header", GZIP, "--json", json.dumps(["00"] * 500)]
+        self.assertEqual(len(json.loads(self.desk.run([*post, f"{self.url}/v1/transactions"]))), 500)
         script = f"{self.url}/client/index.js"
         self.assertEqual(gzip.decompress(self.get(self.desk, script, GZIP)[1]), self.get(self.desk, script)[1])
         stream = [*curl(None, None), "--no-buffer", "--header", GZIP, f"{self.url}/v1/events?from=1"]

@@ -12,6 +12,7 @@ use ledger::{
     state::legacy::StoredGenesis,
     units::Height,
 };
+use node_folder::config::parse_genesis;
 use snapshot::{
     archive::ArchiveError,
     manifest::{Manifest, ManifestError, UntrustedManifest},
@@ -33,7 +34,7 @@ pub enum Trust {
 /// Reads the genesis of any release.
 pub fn read_genesis(path: &Path) -> Result<StoredGenesis> {
     let text = crate::files::input::text(path, crate::files::input::TEXT_BYTES_MAX)?;
-    StoredGenesis::from_json(text.as_bytes()).map_err(|error| {
+    parse_genesis(&text, StoredGenesis::from_json).map_err(|error| {
         let message = format!("{}: {error}", path.display());
         Error::failed("genesis_malformed", message)
     })

@@ -12,6 +12,7 @@ pub use csv::CsvList;
 
 use self::table::visible;
 use crate::failure::Failure;
+use client::api::json_input::shortened;
 use ledger::text::secrets::without_passwords;
 use serde::Serialize;
 use std::{
@@ -23,6 +24,9 @@ use std::{
 /// How long to wait for a result that is being printed. The terminal may be blocked, and Ctrl-C must still work.
 const PRINT_TIMEOUT: Duration = Duration::from_millis(500);
 const PRINT_POLL_INTERVAL: Duration = Duration::from_millis(5);
+
+/// A longer message of a failure quotes its input, and loses its middle. The end of a log fits.
+const MESSAGE_BYTES_MAX: usize = 5000;
 
 /// Whether a result, or a part of one, was printed. The lock is held while printing.
 static PRINTED: Mutex<bool> = Mutex::new(false);
@@ -194,7 +198,7 @@ impl Output {
             return;
         }
         let failure = &Failure {
-            message: without_passwords(&failure.message),
+            message: shortened(&without_passwords(&failure.message), MESSAGE_BYTES_MAX).into(),
             ..failure.clone()
         };
         if self.json {

@@ -14,7 +14,8 @@ use ledger::{
     transaction::{Operation, SignedTransaction, TRANSACTION_BYTES_MAX, Transaction},
     units::{Height, Nonce},
 };
-use serde_json::{Value, json};
+use serde::Deserialize;
+use serde_json::json;
 
 /// The largest transaction in hex and UTF-16, with room for the rest of its document.
 pub const FILE_BYTES_MAX: u64 = 5 * TRANSACTION_BYTES_MAX as u64;
@@ -94,13 +95,16 @@ pub fn print(context: &Context, signed: &SignedTransaction) {
 
 /// Parses what `--sign-only` prints: the transaction in hex, or with `--json` a document that contains it.
 pub fn parse_signed(text: &str) -> Result<SignedTransaction> {
+    #[derive(Deserialize)]
+    struct Document {
+        transaction: String,
+    }
     let wrong = |why: &dyn std::fmt::Display| {
         Failure::usage(format!("the file has no signed transaction: {why}"))
             .help("create one with `tintype tx ... --sign-only > FILE`")
     };
-    let document: Option<Value> = serde_json::from_str(text).ok();
-    let field = document.as_ref().and_then(|d| d.get("transaction"));
-    let encoded = field.and_then(Value::as_str).unwrap_or(text);
+    let document: Option<Document> = serde_json::from_str(text).ok();
+    let encoded = document.as_ref().map_or(text, |found| &found.transaction);
     // Mail and terminals break a long line.
     let digits: String = encoded.split_whitespace().collect();
     let bytes = hex::decode(without_hex_prefix(&digits)).map_err(|e| wrong(&e))?;

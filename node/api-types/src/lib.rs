@@ -10,6 +10,8 @@ mod attestations;
 mod events;
 mod facts;
 mod inclusion;
+#[doc(hidden)]
+pub mod json_input;
 mod key_range;
 mod key_token;
 mod lists;

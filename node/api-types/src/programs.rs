@@ -1,5 +1,6 @@
 //! JSON documents about programs: receipts, and the answers to queries.
 
+use crate::json_input::string_length;
 use ledger::{
     hash::{Address, StateRoot, TxId},
     program::receipt,
@@ -211,7 +212,7 @@ fn readable(text: &str) -> Option<String> {
     while let Some(first) = rest.chars().next() {
         let is_in_number = |c: char| c.is_ascii_digit() || "+-.eE".contains(c);
         let length = match first {
-            '"' => string_length(rest),
+            '"' => string_length(rest)?,
             '-' | '0'..='9' => rest.find(|c| !is_in_number(c)).unwrap_or(rest.len()),
             other => other.len_utf8(),
         };
@@ -231,15 +232,6 @@ fn readable(text: &str) -> Option<String> {
         rest = after;
     }
     (exact != text).then_some(exact)
-}
-
-/// The bytes of the JSON string with which a text begins, or else of the whole text.
-fn string_length(text: &str) -> usize {
-    let mut strings = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
-    match strings.next() {
-        Some(Ok(_)) => strings.byte_offset(),
-        _ => text.len(),
-    }
 }
 
 /// What a method returns without changing anything. This is the word of the node: no proof covers it.

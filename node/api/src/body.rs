@@ -6,7 +6,10 @@ use super::{
     Api,
     error::ApiError,
     slots::{ActiveRequest, Client, Slot},
-    types::Submission,
+    types::{
+        Submission,
+        json_input::{QUOTE_BYTES_MAX, shortened},
+    },
 };
 use axum::{
     body::Bytes,
@@ -143,6 +146,7 @@ fn decode(format: Format, bytes: &[u8]) -> Result<RequestTransactions, ApiError>
                 let help = "send a string with a transaction's bytes in hex or base64, \
                             the output of `tintype tx --sign-only --json`, \
                             {\"transaction\": \"...\"}, or an array of these";
+                let why = shortened(&why.to_string(), QUOTE_BYTES_MAX).into_owned();
                 ApiError::bad_request(format!("invalid body: {why}"), help)
             };
             // PowerShell writes a command's output to a file with a byte order mark.

@@ -12,7 +12,7 @@ use ledger::{
     keys::{PublicKey, SecretKey},
     store::frames,
     text::{Identity, IdentityError},
-    transaction::Operation,
+    transaction::{Operation, TRANSACTION_BYTES_MAX},
 };
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -313,8 +313,8 @@ fn as_object(row: &Row<'_>, digest: &mut Sha256) -> Result<String> {
 
 /// JSON in a cell is the same in any layout.
 fn comparable(text: &str) -> String {
-    let nested = text
-        .starts_with(['{', '['])
+    // A longer cell fits into no transaction, and could take a hundred times its size as a tree.
+    let nested = (text.starts_with(['{', '[']) && text.len() <= TRANSACTION_BYTES_MAX)
         .then(|| serde_json::from_str::<serde_json::Value>(text).ok());
     nested
         .flatten()

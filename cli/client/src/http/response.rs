@@ -4,7 +4,10 @@
 
 use super::{Client, RESPONSE_BYTES_MAX, failures};
 use crate::{Error, ErrorKind, Result};
-use api_types::ErrorDocument;
+use api_types::{
+    ErrorDocument,
+    json_input::{QUOTE_BYTES_MAX, shortened},
+};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use std::io;
 use ureq::{
@@ -56,6 +59,7 @@ impl Client {
     }
 
     fn unexpected(&self, path: &str, why: &serde_json::Error) -> Error {
+        let why = shortened(&why.to_string(), QUOTE_BYTES_MAX).into_owned();
         let message = format!("unexpected response of {} to {path}: {why}", self.label());
         Error::failed("bad_answer", message).help("the node may run a different version of tintype")
     }

@@ -2,6 +2,7 @@
 
 use super::{document::quoted_fields, parts::header_in};
 use crate::{Error, ErrorKind};
+use api_types::json_input::{QUOTE_BYTES_MAX, shortened};
 use ledger::{block::Header, genesis::Genesis, hash::ChainId};
 use serde_json::{Value, json};
 
@@ -59,6 +60,7 @@ pub fn with_advice(
 /// Names the field that cannot be read, or all that have its value.
 fn with_field(mut error: Error, document: &Value) -> Error {
     let fields = quoted_fields(document, &error.message);
+    error.message = shortened(&error.message, QUOTE_BYTES_MAX).into_owned();
     if !fields.is_empty() {
         let names = Vec::from_iter(fields.keys().map(|name| format!("`{name:.128}`")));
         error.message = format!("{}, in the field {}", error.message, names.join(" or "));

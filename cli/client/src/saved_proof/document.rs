@@ -1,6 +1,7 @@
 //! Reads a saved answer as JSON, and compares its fields with those that were verified.
 
 use crate::{Error, Result};
+use api_types::json_input::check_tree;
 use serde::{
     Deserialize, Deserializer,
     de::{self, DeserializeOwned, MapAccess, SeqAccess, Unexpected, Visitor},
@@ -15,8 +16,19 @@ use std::{
 const UNPROVEN_FIELDS_MAX: usize = 1000;
 /// The most fields that an error names. A transaction repeats its amount in a few.
 const QUOTED_FIELDS_MAX: usize = 5;
+/// The fields with signed transactions or certificates, which alone make a saved proof large.
+const EVIDENCE_FIELDS: [&str; 7] = [
+    "block",
+    "inclusion",
+    "receipt_page",
+    "reports",
+    "transaction",
+    "transactions_detail",
+    "trust_path",
+];
 
 pub fn parse(text: &str) -> Result<Value> {
+    check_tree(text, &EVIDENCE_FIELDS).map_err(unreadable)?;
     serde_json::from_str::<UniqueFields>(text).map_err(unreadable)?;
     serde_json::from_str(text).map_err(unreadable)
 }

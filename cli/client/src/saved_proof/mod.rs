@@ -19,6 +19,7 @@ pub use proven::{BlockContent, ProvenTransaction, merged, with_receipt_fields};
 
 use crate::{Error, ProofChecker, Result, TrustPath};
 use advice::{ROUNDED, incomplete, with_advice};
+use api_types::json_input::{QUOTE_BYTES_MAX, shortened};
 use document::{Mismatch, mismatches, read, unreadable};
 use ledger::{
     block::Header,
@@ -154,8 +155,9 @@ pub fn verify_answer(text: &str, trust: &AnswerTrust) -> Result<VerifiedAnswer> 
     let unknown = not_proven
         .iter()
         .filter(|path| !path.split('.').any(is_expected));
+    let short = |path: &String| shortened(path, QUOTE_BYTES_MAX).into_owned();
     Ok(VerifiedAnswer {
-        unknown_fields: unknown.cloned().collect(),
+        unknown_fields: unknown.map(short).collect(),
         about: checked.about,
         height: checked.height,
         state_root: checked.state_root,
@@ -163,7 +165,7 @@ pub fn verify_answer(text: &str, trust: &AnswerTrust) -> Result<VerifiedAnswer> 
         time: checked.header.map(|header| header.time),
         verified: true,
         proven: checked.proven,
-        not_proven,
+        not_proven: not_proven.iter().map(short).collect(),
         assumption: rests_on_keys.then_some(OLD_KEYS_ASSUMPTION),
         operations: checked.operations,
     })

@@ -2,7 +2,7 @@
 
 use crate::error::{io_error, usage};
 use client::{Error, ErrorKind, Result};
-use node_folder::config::{decode_text, is_stdin, keys_in, open_input, read_bytes};
+use node_folder::config::{KEY_BYTES_MAX, decode_text, is_stdin, keys_in, open_input, read_bytes};
 use std::{
     fs::File,
     io::{self, Read, Seek},
@@ -23,7 +23,7 @@ pub fn bytes(path: &Path, bytes_max: u64) -> Result<Vec<u8>> {
 /// The text of a file in UTF-8 or UTF-16. A key file is refused, because a parser would quote it.
 pub fn text(path: &Path, bytes_max: u64) -> Result<String> {
     let content = bytes(path, bytes_max)?;
-    if !keys_in(&content).is_empty() {
+    if content.len() as u64 <= KEY_BYTES_MAX && !keys_in(&content).is_empty() {
         let message = format!("{} looks like a secret key", name(path));
         return Err(usage(message).help("check the order of the arguments"));
     }

@@ -5,8 +5,9 @@ use super::{
     files::read_text,
     keys::{ensure_token, random_key, read_key, read_token, write_key},
 };
+use api_types::json_input::{QUOTE_BYTES_MAX, check_strings, shortened};
 use ledger::{
-    genesis::Genesis,
+    genesis::{Genesis, GenesisError},
     keys::SecretKey,
     light::{HeaderPath, LightBlock},
     store::disk::write_atomic,
@@ -202,8 +203,22 @@ pub fn read_genesis(path: &Path) -> Result<Genesis, ConfigError> {
 /// Also accepts a newer, compatible protocol, which is enough to verify answers.
 pub fn read_genesis_as_client(path: &Path) -> Result<Genesis, ConfigError> {
     let text = read_text(path)?;
-    Genesis::from_json(text.as_bytes()).map_err(|source| ConfigError::Genesis {
+    parse_genesis(&text, Genesis::from_json).map_err(|source| ConfigError::Genesis {
         path: path.to_owned(),
         source,
+    })
+}
+
+/// Runs a parser for genesis files, and keeps its error short.
+pub fn parse_genesis<T>(
+    text: &str,
+    parse: fn(&[u8]) -> Result<T, GenesisError>,
+) -> Result<T, GenesisError> {
+    check_strings(text).map_err(|why| GenesisError::Malformed(why.to_string()))?;
+    parse(text.as_bytes()).map_err(|error| match error {
+        GenesisError::Malformed(why) => {
+            GenesisError::Malformed(shortened(&why, QUOTE_BYTES_MAX).into())
+        }
+        other => other,
     })
 }

@@ -2,7 +2,7 @@
 //! editors and shells save. The path `-` is standard input.
 
 use super::ConfigError;
-use encoding_rs::UTF_8;
+use encoding_rs::{Encoding, UTF_8};
 use std::{
     fs::File,
     io::{self, ErrorKind, Read},
@@ -54,7 +54,12 @@ pub fn read_bytes(path: &Path, bytes_max: u64) -> io::Result<Vec<u8>> {
 /// # Errors
 /// [`ErrorKind::InvalidData`] for any other encoding, because a guess would change the text.
 pub fn decode_text(bytes: impl AsRef<[u8]>) -> io::Result<String> {
-    let (text, _, has_errors) = UTF_8.decode(bytes.as_ref());
+    let mut bytes = bytes.as_ref();
+    if Encoding::for_bom(bytes).is_none_or(|(encoding, _)| encoding == UTF_8) {
+        // One invalid byte is enough to refuse a file, and each would grow to three.
+        bytes = &bytes[..bytes.len().min(Encoding::utf8_valid_up_to(bytes) + 1)];
+    }
+    let (text, _, has_errors) = UTF_8.decode(bytes);
     // UTF-32, and UTF-16 without a mark, can decode without errors, but then contain NULs.
     if let Some(at) = text.find(|c| c == '\0' || has_errors && c == char::REPLACEMENT_CHARACTER) {
         let line = 1 + text[..at].matches('\n').count();
@@ -63,7 +68,9 @@ pub fn decode_text(bytes: impl AsRef<[u8]>) -> io::Result<String> {
         );
         return Err(io::Error::new(ErrorKind::InvalidData, message));
     }
-    Ok(text.trim_start_matches('\u{feff}').to_owned())
+    let mut text = text.into_owned();
+    text.drain(..text.len() - text.trim_start_matches('\u{feff}').len());
+    Ok(text)
 }
 
 pub fn read_text(path: &Path) -> Result<String, ConfigError> {

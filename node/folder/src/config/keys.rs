@@ -21,7 +21,7 @@ use std::{
 };
 
 /// Far more than any key with its comments.
-pub(super) const KEY_BYTES_MAX: u64 = 64 << 10;
+pub const KEY_BYTES_MAX: u64 = 64 << 10;
 
 /// Reads a key file, whoever else can read it.
 pub fn import_key(path: &Path) -> Result<SecretKey, ConfigError> {

@@ -24,11 +24,11 @@ mod testnet_nodes;
 mod tokens;
 mod volumes;
 
-pub use dir::{COPIED_KEY, NodeDir, read_genesis, read_genesis_as_client};
+pub use dir::{COPIED_KEY, NodeDir, parse_genesis, read_genesis, read_genesis_as_client};
 pub use error::{ConfigError, KeyFormatError};
 pub use files::{TEXT_BYTES_MAX, decode_text, is_stdin, open_input, read_bytes, read_text};
 pub use key_formats::{keys_in, parse_key};
-pub use keys::{import_key, random_key, read_key, write_key};
+pub use keys::{KEY_BYTES_MAX, import_key, random_key, read_key, write_key};
 use ledger::{
     light::Checkpoint, picture::PICTURES_MAX, text::secrets::without_passwords,
     transaction::SPACE_NAME_BYTES_MAX,

@@ -1,11 +1,14 @@
 //! Reads the operations of `tx batch`. Whatever could mean two things is refused.
 
 use crate::{
-    failure::{Failure, Result},
+    failure::{Exit, Failure, Result},
     names::{amounts::TypedAmount, typed::TypedIdentities},
     sending::{module_file::read_code, owner::owned_by},
 };
-use client::api;
+use client::api::{
+    self,
+    json_input::{QUOTE_BYTES_MAX, check_tree, shortened},
+};
 use ledger::{
     program::Action, reference, text::secrets::concealed, transaction::Operation, units::Amount,
 };
@@ -60,12 +63,22 @@ fn parse_operations(
     is_signer_named: bool,
 ) -> Result<Vec<Operation>> {
     #[derive(Deserialize)]
-    struct Document {
-        operations: Vec<Fields>,
+    struct Document<T> {
+        operations: T,
     }
     let is_document = text.trim_start().starts_with('{');
+    // The rest of a document, such as its proof, is skipped and takes no memory.
+    let document = is_document.then(|| serde_json::from_str::<Document<&RawValue>>(text));
+    let document = document
+        .transpose()
+        .map_err(|e| invalid("operations", &e))?;
+    check_tree(document.map_or(text, |found| found.operations.get()), &[]).map_err(|why| {
+        let message = format!("the list is too large for one transaction: {why}");
+        Failure::new(Exit::Refused, "too_large", message)
+            .help("split it, or send its rows with `tintype tx pay` or `tintype tx import`")
+    })?;
     let list = match is_document {
-        true => serde_json::from_str(text).map(|document: Document| document.operations),
+        true => serde_json::from_str(text).map(|document: Document<_>| document.operations),
         false => serde_json::from_str(text),
     };
     let list: Vec<Fields> = list.map_err(|e| invalid("operations", &e))?;
@@ -244,7 +257,12 @@ fn invalid(what: &str, why: &dyn fmt::Display) -> Failure {
         r#"write a JSON list such as [{{"kind": "transfer", "to": "bob", "amount": 5}}]. The kinds and their fields are {}. `key_hex` and `value_hex` can take the place of `key` and `value`"#,
         KINDS.map(form).join(", ")
     );
-    Failure::usage(format!("invalid {what}: {}", concealed(&why.to_string()))).help(help)
+    let why = concealed(&why.to_string());
+    Failure::usage(format!(
+        "invalid {what}: {}",
+        shortened(&why, QUOTE_BYTES_MAX)
+    ))
+    .help(help)
 }
 
 /// Replaces a text, or each text in a list.

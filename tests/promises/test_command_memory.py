@@ -1,0 +1,138 @@
+"""The memory of a command grows neither with a wrong input file nor with the records that it prints."""
+
+import csv
+import io
+import json
+import re
+import subprocess
+import sys
+import unittest
+from collections.abc import Callable
+from dataclasses import replace
+
+from harness.program import Program, request, text_of
+from harness.proxy import proxy
+from harness.scene import Scene
+
+# A process inherits the peak of its parent, so a small one must start it.
+MEASURE = """
+import resource, subprocess, sys
+code = subprocess.call(sys.argv[1:])
+peak = resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss
+print(peak if sys.platform == "darwin" else peak * 1024, file=sys.stderr)
+sys.exit(code)
+"""
+FILE_BYTES = 60_000_000
+
+
+def measured(program: Program, line: str) -> tuple[subprocess.CompletedProcess[bytes], int]:
+    """Runs a command. Also returns the peak of its memory, in bytes."""
+    done = replace(program, enter=lambda words: [sys.executable, "-c", MEASURE, *words]).execute(line)
+    return done, int(done.stderr.split()[-1])
+
+
+def long_list(item: bytes) -> bytes:
+    """4 MB of this item, and then long texts, which an unoptimised binary reads much faster."""
+    texts = [b'"%s"' % (b"x" * 1_000_000)] * 56
+    return b"[%s]" % b",".join([item] * (4_000_000 // (len(item) + 1)) + texts)
+
+
+class WrongFiles(Scene):
+    VERIFY = f"verify answer wrong.json --trust 1:{'11' * 32}"
+    BATCH = f"tx batch wrong.json --from alice --sign-only --nonce 0 --last-valid 9 --chain-id {'11' * 32}"
+    GENESIS = "verify answer wrong.json --genesis wrong.json"
+
+    @classmethod
+    def prepare(cls) -> None:
+        cls.program("keys add alice")
+
+    def assert_cheap_refusal(self, content: bytes, codes: dict[str, str]) -> None:
+        (self.program.folder / "wrong.json").write_bytes(content)
+        for line, code in codes.items():
+            with self.subTest(line, content=content[:40]):
+                done, peak = measured(self.program, f"--json {line}")
+                self.assertLess(peak, 200_000_000)
+                self.assertLess(len(done.stdout), 2000)
+                self.assertEqual(json.loads(done.stdout)["error"]["code"], code, done.stdout)
+
+    def test_a_large_file_is_refused_before_it_is_parsed(self) -> None:
+        text = b'"' + b"x" * FILE_BYTES + b'"'
+        codes = {self.VERIFY: "bad_answer", self.BATCH: "too_large"}
+        self.assert_cheap_refusal(long_list(b"0"), codes)
+        self.assert_cheap_refusal(b'{"operations": %s}' % long_list(b'{"kind": "take_snapshot"}'), codes)
+        self.assert_cheap_refusal(b"[{%s: 1}]" % text, codes)
+        self.assert_cheap_refusal(b"{%s: 1}" % text, {self.GENESIS: "genesis_malformed", self.BATCH: "usage"})
+        details = b'{"transactions_detail": [%s0]}' % (b'{"":0},' * 400_000)
+        self.assert_cheap_refusal(details, {self.VERIFY: "bad_answer"})
+        self.assert_cheap_refusal(b"\xff" * FILE_BYTES, {self.VERIFY: "usage"})
+
+    def test_a_signed_transaction_needs_no_tree(self) -> None:
+        self.assert_cheap_refusal(b"[%s0]" % (b'{"":0},' * 700_000), {"tx send wrong.json": "usage"})
+
+    def test_an_error_quotes_only_the_start_and_the_end_of_a_long_text(self) -> None:
+        text = b'"' + b"x y " * 250_000 + b'"'
+        self.assert_cheap_refusal(b'[{"kind": "memo", %s: 1}]' % text, {self.BATCH: "usage"})
+        self.assert_cheap_refusal(b"{%s: 1}" % text, {self.GENESIS: "genesis_malformed"})
+        self.assert_cheap_refusal(b'{"trust_path": %s}' % text, {self.VERIFY: "bad_answer"})
+        (self.program.folder / "wrong.json").write_bytes(b'[{"kind": "transfer", "amount": 1, "to": %s}]' % text)
+        done = self.program.execute(self.BATCH)
+        self.assertIn(b"operation 1, field `to`", done.stderr)
+        self.assertLess(len(done.stderr), 6000)
+
+
+class WholeSpaces(Scene):
+    RECORDS = 15_000
+    ALL = "query space generated --all --dir net"
+
+    @classmethod
+    def prepare(cls) -> None:
+        cls.program.start_testnet(f"--validators 1 --entries {cls.RECORDS} --dir net")
+
+    def test_all_records_take_little_more_memory_than_one(self) -> None:
+        _, base = measured(self.program, f"{self.ALL} --limit 1")
+        parsers: dict[str, Callable[[str], list[str]]] = {
+            "": lambda text: [line.split()[0] for line in text.split("WRITTEN-AT\n")[1].splitlines()],
+            "--json": lambda text: [record["key_hex"] for record in json.loads(text)["records"]],
+            "--csv": lambda text: [row["key_hex"] for row in csv.DictReader(io.StringIO(text))],
+        }
+        for form, parse in parsers.items():
+            with self.subTest(form):
+                done, peak = measured(self.program, f"{self.ALL} {form}")
+                keys = parse(done.stdout.decode())
+                self.assertEqual((done.returncode, len(set(keys))), (0, self.RECORDS))
+                self.assertTrue(keys == sorted(set(keys)))
+                self.assertLess(peak - base, 10_000_000)
+
+    def test_a_limit_and_a_direction_give_the_records_of_a_range(self) -> None:
+        for options in ("--limit 1500 --reverse", "--limit 1001 --from-key 8", "--limit 3 --reverse"):
+            whole = self.program(f"{self.ALL} {options}")
+            part = self.program(f"{self.ALL.replace('--all', '')} {options} --height {whole['height']}")
+            self.assertTrue(whole == part | {"complete": True}, options)
+        self.assertRegex(text_of(self.program, f"{self.ALL} --limit 1001"), r"(?s)records +1,001\n.*There are more")
+
+    def test_a_false_page_leaves_no_records_behind(self) -> None:
+        node = self.program.url("net/node0")
+
+        def change_later_pages(path: str, _: bytes | None) -> tuple[int, bytes] | None:
+            if not re.search("after=|from_key=", path):
+                return None
+            page = json.loads(request(node + path)[1])
+            page["records"][-1]["version"] += 1
+            return 200, json.dumps(page).encode()
+
+        with proxy(node, change_later_pages) as url:
+            for line in (self.ALL, self.ALL.replace("--all", "--limit 3000")):
+                for form in ("", "--csv"):
+                    done = self.program.execute(f"{line} --node {url} {form}")
+                    self.assertEqual((done.returncode, len(done.stdout)), (4, 0), done.stderr)
+                self.assertEqual(list(self.program(f"{line} --node {url}", 4)), ["error"])
+
+    def test_a_temporary_file_that_cannot_grow_leaves_no_records_behind(self) -> None:
+        limited = ["sh", "-c", 'trap "" XFSZ; ulimit -f 100; exec "$@"', "sh"]
+        done = replace(self.program, enter=lambda words: [*limited, *words]).execute(f"{self.ALL} --csv")
+        self.assertEqual((done.returncode, len(done.stdout)), (1, 0), done.stderr)
+        self.assertIn(b"TMPDIR", done.stderr)
+
+
+if __name__ == "__main__":
+    unittest.main()
