@@ -2,7 +2,7 @@
 
 import { onAbort } from './closing.js';
 import { TintypeError } from './error.js';
-import { open, parseJson } from './http.js';
+import { ANSWER_BYTES_MAX, open, parseJson } from './http.js';
 
 /** @import { Endpoint, Target } from './endpoint.js' */
 
@@ -13,8 +13,6 @@ const SILENCE_MAX_MS = 20_000;
 const QUIET_MS = 1500;
 /** What a connection yields after each `QUIET_MS` without data. */
 export const QUIET = Symbol('quiet');
-/** Half of the longest string that V8 can hold. */
-const EVENT_LENGTH_MAX = 2 ** 28;
 
 /** Unlike a proxy's error page, such an answer does not get better by asking again. @type {(node: Target, why: unknown) => TintypeError} */
 export const unreadable = (node, why) =>
@@ -60,12 +58,12 @@ async function* eventsIn(node, read) {
     lines[0] = unfinished + lines[0];
     unfinished = lines.pop() ?? '';
     for (const line of lines) {
-      if (line.startsWith('data:')) data += `${line.slice('data:'.length)}\n`;
+      if (line.startsWith('data:')) data += (data && '\n') + line.slice('data:'.length);
       if (line !== '' && line !== '\r') continue;
       if (data.trim()) yield parsed(node, data);
       data = '';
     }
-    if (unfinished.length + data.length > EVENT_LENGTH_MAX) throw unreadable(node, `it has over ${EVENT_LENGTH_MAX} characters`);
+    if (unfinished.length + data.length > ANSWER_BYTES_MAX) throw unreadable(node, `it has over ${ANSWER_BYTES_MAX} characters`);
   }
 }
 

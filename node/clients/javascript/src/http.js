@@ -14,6 +14,9 @@ const DOWNLOAD_BYTES_PER_MS_MIN = 8;
 /** `fetch` does not show how far an upload is, so a silent node costs the whole time that this rate allows. */
 const UPLOAD_BYTES_PER_MS_MIN = 32;
 
+/** Limits an answer or an event, after decompression. It is half of the longest string that V8 can hold. */
+export const ANSWER_BYTES_MAX = 2 ** 28;
+
 /** A text or a number in JSON. */
 const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|[-\d][\d.eE+-]*/g;
 
@@ -33,12 +36,28 @@ export const parseJson = (text) => parseExactly(text, /^(amount|balance|seed)$/)
  */
 export function parseExactly(text, amounts) {
   const wrap = (/** @type {string} */ token) => (/^-?\d{16,}$/.test(token) ? `{"${DIGITS}":"${token}"}` : token);
-  const wrapped = /(^|[:,[])\s*-?\d{16}/.test(text) ? text.replace(TOKEN, wrap) : text;
-  return JSON.parse(wrapped, (name, value) => {
-    const read = value?.[DIGITS] ? exact(value[DIGITS]) : value;
-    // Programs choose the names and types in their own JSON.
-    return amounts?.test(name) && Number.isInteger(read) ? BigInt(read) : read;
-  });
+  // With `^` as an alternative, the search takes over ten times as long.
+  const wrapped = /^\s*-?\d{16}/.test(text) || /[:,[]\s*-?\d{16}/.test(text) ? text.replace(TOKEN, wrap) : text;
+  return restoreIntegers(JSON.parse(wrapped), '', amounts);
+}
+
+/**
+ * Unwraps the large integers in a parsed value. A reviver would make `JSON.parse` several times as slow.
+ * @type {(value: any, name: string, amounts?: RegExp) => any}
+ */
+function restoreIntegers(value, name, amounts) {
+  // Programs choose the names and types in their own JSON.
+  if (typeof value === 'number') return amounts?.test(name) && Number.isInteger(value) ? BigInt(value) : value;
+  if (typeof value !== 'object' || value === null) return value;
+  if (value[DIGITS]) return restoreIntegers(exact(value[DIGITS]), name, amounts);
+  if (Array.isArray(value)) return value.map((item) => restoreIntegers(item, '', amounts));
+  for (const field of Object.keys(value)) {
+    const given = value[field];
+    if (typeof given === 'string') continue;
+    const restored = restoreIntegers(given, field, amounts);
+    if (restored !== given) value[field] = restored;
+  }
+  return value;
 }
 
 /** Writes JSON in which bigints are numbers. @type {(value: unknown) => string} */
@@ -118,13 +137,31 @@ async function fetchOnHost(node, url, options, redirects = 0) {
   throw new TintypeError('bad_answer', `${node} redirects to ${location || 'another URL'}`, "if you trust that address, use it as the node's URL");
 }
 
+/** `fetch` decompresses the body, so the limit applies to what it expands to. @type {(response: Response, pace?: Pace) => Promise<string>} */
+async function textOf({ body }, pace) {
+  if (!body) return '';
+  const [reader, decoder] = [body.getReader(), new TextDecoder()];
+  let [text, bytes] = ['', 0];
+  for (let part = await reader.read(); part.value; part = await reader.read()) {
+    bytes += part.value.length;
+    if (bytes > ANSWER_BYTES_MAX) {
+      await reader.cancel();
+      throw new RangeError(`its answer has over ${ANSWER_BYTES_MAX} bytes`);
+    }
+    pace?.received(part.value.length);
+    text += decoder.decode(part.value, { stream: true });
+  }
+  return text + decoder.decode();
+}
+
 /**
  * The JSON of a response, or undefined if it has something else, such as a proxy's page. A response that breaks off counts as lost:
  * its status alone does not say who has answered what.
- * @type {(node: Target, response: Response, body: Promise<string>) => Promise<any>}
+ * @type {(node: Target, response: Response, pace?: Pace) => Promise<any>}
  */
-async function documentOf(node, { ok, headers }, body) {
-  const text = await body.catch((cause) => Promise.reject(unreachable(node, cause instanceof TypeError ? BROKEN_OFF : cause)));
+async function documentOf(node, response, pace) {
+  const { ok, headers } = response;
+  const text = await textOf(response, pace).catch((cause) => Promise.reject(unreachable(node, cause instanceof TypeError ? BROKEN_OFF : cause)));
   try {
     return parseJson(text);
   } catch {
@@ -139,7 +176,7 @@ async function documentOf(node, { ok, headers }, body) {
 export async function open(node, path, options) {
   const response = await fetchOnHost(node, `${node}${path}`, options);
   if (response.ok) return response;
-  const document = await documentOf(node, response, response.text());
+  const document = await documentOf(node, response);
   if (document === undefined && response.status === 413) {
     throw new TintypeError('too_large', `the request is too large for the proxy at ${node}`, 'raise its limit');
   }
@@ -167,7 +204,7 @@ export async function exchange(node, path, body, signal) {
   const pace = signal ? undefined : new Pace(controller, post.body?.length ?? 0);
   try {
     const response = await open(node, path, { ...(body === undefined ? {} : post), signal: controller.signal });
-    const answer = await documentOf(node, response, pace?.read(response) ?? response.text());
+    const answer = await documentOf(node, response, pace);
     if (answer === undefined) throw new TintypeError('bad_answer', `the answer of ${node} is no JSON`, 'check that the URL is that of a node');
     return { answer, redirected: response.redirected };
   } finally {
@@ -192,17 +229,10 @@ class Pace {
     this.#abortAt(performance.now() + TIMEOUT_MS + uploadBytes / UPLOAD_BYTES_PER_MS_MIN);
   }
 
-  /** Reads the body as text. Each byte moves the deadline back. @param {Response} response */
-  async read(response) {
-    const reader = response.body?.getReader();
-    const decoder = new TextDecoder();
-    let text = '';
-    for (let part = await reader?.read(); part?.value; part = await reader?.read()) {
-      text += decoder.decode(part.value, { stream: true });
-      // The reserve is limited, so that a node that falls silent is noticed after a fast start, too.
-      this.#abortAt(Math.min(this.#deadline + part.value.length / DOWNLOAD_BYTES_PER_MS_MIN, performance.now() + TIMEOUT_MS));
-    }
-    return text + decoder.decode();
+  /** Each byte moves the deadline back. @param {number} bytes */
+  received(bytes) {
+    // The reserve is limited, so that a node that falls silent is noticed after a fast start, too.
+    this.#abortAt(Math.min(this.#deadline + bytes / DOWNLOAD_BYTES_PER_MS_MIN, performance.now() + TIMEOUT_MS));
   }
 
   stop() {

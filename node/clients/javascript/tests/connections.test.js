@@ -7,7 +7,8 @@ import { createSecureServer } from 'node:http2';
 import { connect, createServer } from 'node:net';
 import { test } from 'node:test';
 import { setDefaultCACertificates } from 'node:tls';
-import { request } from '../src/http.js';
+import { gzipSync } from 'node:zlib';
+import { ANSWER_BYTES_MAX, request } from '../src/http.js';
 import { Client } from '../src/index.js';
 import { listen } from './faults.js';
 
@@ -57,3 +58,37 @@ for (const [name, text] of Object.entries(BROKEN)) {
     await assert.rejects(request(node, '/v1/transactions', []), { code: 'unreachable' });
   });
 }
+
+/** A server that sends the same compressed response to each request. */
+async function gzipNode(t, head, body) {
+  const response = Buffer.concat([Buffer.from(`HTTP/1.1 ${head}\r\nContent-Type: application/json\r\nContent-Encoding: gzip\r\nConnection: close\r\n\r\n`), body]);
+  const server = createServer((socket) => socket.once('data', () => socket.end(response)));
+  return `http://127.0.0.1:${await listen(t, server)}`;
+}
+
+test('a compressed answer is read, and counts as lost if it breaks off or is damaged', async (t) => {
+  const answer = { numbers: Array.from({ length: 50_000 }, (_, index) => index) };
+  const whole = gzipSync(JSON.stringify(answer));
+  assert.deepEqual(await request(await gzipNode(t, '200 OK', whole), '/'), answer);
+  const damaged = whole.with(-6, whole.at(-6) ^ 1);
+  for (const body of [whole.subarray(0, 5), whole.subarray(0, whole.length >> 1), damaged]) {
+    for (const status of ['200 OK', '404 Not Found']) {
+      // A proxy that buffers sends the length of the part that it has got.
+      for (const length of ['', `\r\nContent-Length: ${whole.length}`, `\r\nContent-Length: ${body.length}`]) {
+        const node = await gzipNode(t, status + length, body);
+        await assert.rejects(request(node, '/v1/transactions', []), { code: 'unreachable', message: /broke off/ }, `${status}${length}, ${body.length} bytes`);
+      }
+    }
+  }
+});
+
+test('the limit on an answer applies after decompression', async (t) => {
+  const spaces = gzipSync(Buffer.alloc(ANSWER_BYTES_MAX / 256, ' '));
+  // A gzip body can have several members.
+  const body = Buffer.concat([...Array(256).fill(spaces), gzipSync('7')]);
+  for (const status of ['200 OK', '500 Error']) {
+    // A signal replaces the time limit.
+    const read = request(await gzipNode(t, status, body), '/', undefined, t.signal);
+    await assert.rejects(read, { code: 'unreachable', message: /has over \d+ bytes/ });
+  }
+});

@@ -1,5 +1,7 @@
 import { TintypeError } from './error.js';
 export type Target = import('./endpoint.js').Target;
+/** Limits an answer or an event, after decompression. It is half of the longest string that V8 can hold. */
+export declare const ANSWER_BYTES_MAX: number;
 /**
  * Parses the JSON of a node, or a genesis file. Amounts become bigints, because they can be larger than the numbers of JavaScript.
  * Other integers become bigints only if they are that large.
