@@ -152,9 +152,12 @@ export class Delivery {
     if (!this.#isAwaited()) return;
     await this.#sign();
     const refusal = await this.#submit(node);
-    const oldest = this.#pending.inFlight().find(({ holders }) => holders.has(node));
+    const inFlight = this.#pending.inFlight();
+    const oldest = inFlight.find(({ holders }) => holders.has(node));
+    // What did not fit into the request follows at once. The chain then works on one part while the sender signs the next.
+    const seconds = refusal || inFlight.some(({ holders }) => !holders.has(node)) ? 0 : 5;
     // It may wait for a nonce that is not signed yet. And a refusal must not hide the results of the others.
-    if (oldest && (refusal || !this.#pending.mayHaveGap) && (await this.#wait(node, oldest, refusal ? 0 : 5))) return;
+    if (oldest && (refusal || !this.#pending.mayHaveGap) && (await this.#wait(node, oldest, seconds))) return;
     if (refusal) throw refusal;
   }
 

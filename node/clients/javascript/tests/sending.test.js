@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { FOR_SENDERS } from '../src/evidence.js';
 import { Client, Key } from '../src/index.js';
+import { interceptFetch } from './faults.js';
 import { startTestnet } from './testnet.js';
 
 /** @type {Awaited<ReturnType<typeof startTestnet>>} */
@@ -65,4 +66,19 @@ test('transactions that nothing can be paid for end without their timeout', asyn
   const { client, key, to } = await prepare(1000);
   const [spent, ...others] = await sendAll(client.sender(key), pay(to, 970), pay(to, 300), pay(to, 7));
   assert.deepEqual([spent, ...others.map(({ details }) => details.reason)], [null, 'insufficient_for_fee', 'insufficient_for_fee']);
+});
+
+test('a sender does not wait for a block while it has signed transactions that no node has', async (t) => {
+  const { client, key } = await prepare(100_000);
+  const sender = client.sender(key);
+  await sender.send({ kind: 'create_space', space: 'notes', writers: [] });
+  const steps = [];
+  interceptFetch(t, (url, options, next) => {
+    if (options.body || /wait=[1-9]/.test(url)) steps.push(options.body ? 'send' : 'wait');
+    return next(url, options);
+  });
+  // They fit into the first window of 256 kB, but not into one request.
+  const puts = Array.from({ length: 50 }, (_, index) => ({ kind: 'put', space: 'notes', key: `${index}`, value: 'x'.repeat(4900) }));
+  assert.deepEqual(await sendAll(sender, ...puts), Array(50).fill(null));
+  assert.deepEqual(steps.slice(0, 2), ['send', 'send']);
 });
