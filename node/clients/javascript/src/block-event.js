@@ -81,7 +81,9 @@ export async function readBlockEvent(from, given, asked) {
 async function readDetails(node, given) {
   if (!Array.isArray(given.details)) throw unreadable(node, 'it lacks the details of its transactions');
   /** @type {any[]} */
-  const details = await Promise.all(given.details.map(readContent));
+  const details = [];
+  // One after the other, the temporary objects of each die young.
+  for (const one of given.details) details.push(await readContent(one));
   const fits = (/** @type {any} */ { id, index, operations }, /** @type {number} */ at) =>
     operations && id === given.transaction_ids[at] && isCount(index) && index > (details[at - 1]?.index ?? -1);
   if (details.length !== given.transaction_ids.length || !details.every(fits)) throw invalid('its details are not those of its transactions, in their order');
@@ -107,6 +109,8 @@ async function provenHeader({ node, verifyHeader }, given, { isFiltered }) {
 async function provenDetails(node, header, given, details, { account }) {
   /** An event has each page of receipts only once. @type {Map<number, any>} */
   const pages = new Map();
+  /** @type {import('./inclusion.js').LastNodes} */
+  const last = [];
   const [proven, receipts] = [/** @type {any[]} */ ([]), /** @type {Receipt[]} */ ([])];
   for (const { inclusion, ...one } of details) {
     if (!inclusion) throw lacksPath(node);
@@ -115,7 +119,7 @@ async function provenDetails(node, header, given, details, { account }) {
     if (page && !pages.has(page.index)) pages.set(page.index, await receiptPageOf(header, inclusion));
     const receipt = page && receiptIn(pages.get(page.index), one);
     const needReceipt = async () => receipt ?? Promise.reject(new TintypeError('unverified', 'the event has no proof of a receipt', 'ask another node'));
-    proven.push(await provenInBlock(header, one, inclusion, account ? { account } : null, needReceipt));
+    proven.push(await provenInBlock(header, one, inclusion, account ? { account } : null, needReceipt, last));
     // Without its receipt, a payout would go unnoticed.
     if (receipt || (one.outcome === 'applied' && usesPrograms(one.operations))) receipts.push(await needReceipt());
   }

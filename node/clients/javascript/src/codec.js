@@ -32,9 +32,7 @@ function take(input, bytes) {
 /** @type {<T extends number | bigint>(bytes: number, convert: (digits: string) => T) => Codec<T>} */
 const integer = (bytes, convert) => ({
   write(value) {
-    const digits = BigInt(value)
-      .toString(16)
-      .padStart(2 * bytes, '0');
+    const digits = (Number.isSafeInteger(value) ? value : BigInt(value)).toString(16).padStart(2 * bytes, '0');
     if (value < 0 || digits.length > 2 * bytes) throw new TintypeError('out_of_bounds', `${value} is negative or too large`);
     return digits;
   },

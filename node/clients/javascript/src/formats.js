@@ -124,9 +124,8 @@ export const operation = {
 
 /** Adds the key and the value as text. Text that is not UTF-8 is null. @type {(value: any) => any} */
 export function withText(value) {
-  for (const name of ['key', 'value']) {
-    if (`${name}_hex` in value) value[name] = toText(value[`${name}_hex`]);
-  }
+  if ('key_hex' in value) value.key = toText(value.key_hex);
+  if ('value_hex' in value) value.value = toText(value.value_hex);
   return value;
 }
 

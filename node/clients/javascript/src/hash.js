@@ -1,7 +1,7 @@
 // SHA-256 with a tag for each purpose (docs/internals/formats.md, "Hashes").
 
 import { TintypeError } from './error.js';
-import { fromBytes, fromText, toBytes } from './hex.js';
+import { fromBytes, fromText, toBytes, toPooledBytes } from './hex.js';
 
 export const Tag = {
   emptyTree: '00',
@@ -33,8 +33,26 @@ export function subtle() {
   throw new TintypeError('no_cryptography', 'this page may not use cryptography', 'open it over HTTPS, or from localhost');
 }
 
-/** @type {(tag: string, content: string) => Promise<string>} */
-export const hash = async (tag, content) => fromBytes(new Uint8Array(await subtle().digest('SHA-256', toBytes(tag + content))));
+/** Node.js hashes twenty times as fast with its own module as with Web Crypto, which hands each call to another thread. */
+const nodeCrypto = /** @type {any} */ (globalThis).process?.getBuiltinModule?.('node:crypto');
 
-/** The bytes that a signature covers. @type {(tag: string, content: string) => Uint8Array} */
-export const signedBytes = (tag, content) => toBytes(fromText('tintype') + tag + content);
+/** @type {(algorithm: 'SHA-256' | 'SHA-512', content: string) => Promise<string>} */
+export async function digest(algorithm, content) {
+  const bytes = toPooledBytes(content);
+  if (!nodeCrypto) return fromBytes(new Uint8Array(await subtle().digest(algorithm, bytes)));
+  const result = nodeCrypto.hash(algorithm, bytes);
+  // The content may be a secret.
+  bytes.fill(0);
+  return result;
+}
+
+/** @type {(tag: string, content: string) => Promise<string>} */
+export const hash = (tag, content) => digest('SHA-256', tag + content);
+
+const SIGNED_PREFIX = fromText('tintype');
+
+/** What a signature covers. @type {(tag: string, content: string) => string} */
+export const signedHex = (tag, content) => SIGNED_PREFIX + tag + content;
+
+/** @type {(tag: string, content: string) => Uint8Array} */
+export const signedBytes = (tag, content) => toBytes(signedHex(tag, content));

@@ -1,6 +1,10 @@
 // Bytes are hex text in this client, as in the JSON of the nodes.
 
+import { invalid } from './error.js';
 import { malformed, typeOf, unicode } from './input.js';
+
+/** @type {(text: string) => boolean} */
+export const isHex = (text) => /^[0-9a-f]*$/i.test(text);
 
 /**
  * Checks that a text is hex, of `length` bytes if given, and returns it in lower case.
@@ -8,7 +12,7 @@ import { malformed, typeOf, unicode } from './input.js';
  * @type {(text: string, length?: number, what?: string) => string}
  */
 export function hex(text, length, what = 'a text') {
-  if (typeof text === 'string' && text.length === (length ? 2 * length : text.length & ~1) && !/[^0-9a-f]/i.test(text))
+  if (typeof text === 'string' && text.length === (length ? 2 * length : text.length & ~1) && isHex(text))
     return text.toLowerCase();
   throw malformed(`${what} is not hex${length ? ` of ${length} bytes` : ''}`, 'give two digits for each byte');
 }
@@ -31,17 +35,28 @@ export function toBytes(text) {
   return bytes;
 }
 
-const PAIRS = Array.from({ length: 256 }, (_, byte) => (byte + 256).toString(16).slice(1));
+const NodeBuffer = /** @type {any} */ (globalThis).process?.getBuiltinModule?.('node:buffer').Buffer;
 
-/** @type {(bytes: Uint8Array) => string} */
-export function fromBytes(bytes) {
-  let text = '';
-  for (const byte of bytes) text += PAIRS[byte];
-  return text;
+/**
+ * Like `toBytes`, and several times as fast in Node.js. There the bytes share their memory with other buffers, so they must not reach the app.
+ * @type {(text: string) => Uint8Array}
+ */
+export function toPooledBytes(text) {
+  const bytes = NodeBuffer?.from(text, 'hex') ?? toBytes(text);
+  // A buffer ends before the first wrong digit, so its hash would not cover the rest.
+  if (2 * bytes.length !== text.length) throw invalid('a text is not hex');
+  return bytes;
 }
 
+/** Browsers from before 2025 lack `toHex`. @type {(bytes: Uint8Array & { toHex?: () => string }) => string} */
+export const fromBytes = (bytes) => bytes.toHex?.() ?? Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('');
+
+const encoder = new TextEncoder();
+const strictDecoder = new TextDecoder('utf-8', { ignoreBOM: true, fatal: true });
+const lossyDecoder = new TextDecoder('utf-8', { ignoreBOM: true });
+
 /** The UTF-8 bytes of a text. @type {(text: string) => string} */
-export const fromText = (text) => fromBytes(new TextEncoder().encode(text));
+export const fromText = (text) => fromBytes(encoder.encode(text));
 
 /** @type {(value: string | Uint8Array, what?: string) => string} */
 export function toHex(value, what = 'a name') {
@@ -54,11 +69,11 @@ export function toHex(value, what = 'a name') {
 /** The text of UTF-8 bytes, or null if they are something else. @type {(text: string) => string | null} */
 export function toText(text) {
   try {
-    return new TextDecoder('utf-8', { ignoreBOM: true, fatal: true }).decode(toBytes(text));
+    return strictDecoder.decode(toPooledBytes(text));
   } catch {
     return null;
   }
 }
 
 /** Like `toText`, but replaces what is not UTF-8, as nodes do in keys. @type {(text: string) => string} */
-export const toLossyText = (text) => new TextDecoder('utf-8', { ignoreBOM: true }).decode(toBytes(text));
+export const toLossyText = (text) => lossyDecoder.decode(toBytes(text));

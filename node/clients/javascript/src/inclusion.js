@@ -3,6 +3,7 @@
 import { u64 } from './codec.js';
 import { invalid, TintypeError } from './error.js';
 import { hash, Tag } from './hash.js';
+import { isHex } from './hex.js';
 import { query } from './http.js';
 import { headerHash } from './light.js';
 import { isCodeOf } from './meaning.js';
@@ -20,11 +21,29 @@ import { leafOf, readContent } from './transaction.js';
 
 const HASH_DIGITS = 64;
 
-/** Throws unless the path leads from this transaction to `root`. @type {(root: string, id: string, inclusion: Inclusion) => Promise<void>} */
-export async function verifyPath(root, id, { index, count, outcome, path }) {
+/**
+ * The inner node that was hashed last on each level of a tree. The paths of neighbouring transactions share most of their nodes.
+ * @typedef {{ left: string, right: string, parent: Promise<string> }[]} LastNodes
+ */
+
+/**
+ * Throws unless the path leads from this transaction to `root`. `last` only saves hashing the same bytes again.
+ * @type {(root: string, id: string, inclusion: Inclusion, last?: LastNodes) => Promise<void>}
+ */
+export async function verifyPath(root, id, { index, count, outcome, path }, last = []) {
   const wrong = () => invalid("the transaction's path does not lead to its block");
   const isPosition = Number.isSafeInteger(index) && Number.isSafeInteger(count) && index >= 0 && index < count;
-  if (!isPosition || typeof path !== 'string' || /[^0-9a-f]/i.test(path)) throw wrong();
+  if (!isPosition || typeof path !== 'string') throw wrong();
+  let level = 0;
+  const parentOf = (/** @type {string} */ left, /** @type {string} */ right) => {
+    const known = last[level];
+    if (known?.left !== left || known.right !== right) {
+      const content = left + right;
+      if (!isHex(content)) throw wrong();
+      last[level] = { left, right, parent: hash(Tag.outcomes, content) };
+    }
+    return last[level++].parent;
+  };
   let node = await leafOf(id, outcome);
   let used = 0;
   for (let at = index, width = count; width > 1; at = Math.floor(at / 2), width = Math.ceil(width / 2)) {
@@ -34,9 +53,9 @@ export async function verifyPath(root, id, { index, count, outcome, path }) {
     const sibling = path.slice(used, used + HASH_DIGITS);
     if (sibling.length < HASH_DIGITS) throw wrong();
     used += HASH_DIGITS;
-    node = await hash(Tag.outcomes, isRight ? sibling + node : node + sibling);
+    node = await (isRight ? parentOf(sibling, node) : parentOf(node, sibling));
   }
-  if (used !== path.length || (await hash(Tag.outcomes, u64.write(count) + node)) !== root) throw wrong();
+  if (used !== path.length || (await parentOf(u64.write(count), node)) !== root) throw wrong();
 }
 
 /** A node of release 0.1.7 has no paths. @type {(node: import('./endpoint.js').Target) => TintypeError} */

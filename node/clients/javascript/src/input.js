@@ -41,10 +41,10 @@ export function asRequest(check) {
  * @type {(what: string, value: unknown, names: string[]) => void}
  */
 export function checkFields(what, value, names) {
-  const help = `the fields are: ${names.join(', ')}`;
-  if (typeOf(value) !== 'an object') throw malformed(`${what} must be an object, not ${typeOf(value)}`, help);
+  const help = () => `the fields are: ${names.join(', ')}`;
+  if (typeOf(value) !== 'an object') throw malformed(`${what} must be an object, not ${typeOf(value)}`, help());
   const unknown = Object.keys(/** @type {object} */ (value)).find((name) => !names.includes(name));
-  if (unknown !== undefined) throw malformed(`there is no field ${quoted(unknown)} in ${what}`, help);
+  if (unknown !== undefined) throw malformed(`there is no field ${quoted(unknown)} in ${what}`, help());
 }
 
 /**

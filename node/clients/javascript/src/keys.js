@@ -1,10 +1,12 @@
 // Ed25519 keys and signatures.
 
-import { hash, signedBytes, subtle, Tag } from './hash.js';
+import { hash, signedBytes, signedHex, subtle, Tag } from './hash.js';
 import { fromBase64, fromBytes, fromText, toBytes } from './hex.js';
 import { readIdentity, remember, vouchFor } from './identity.js';
 import { damaged, openKeyFile, PKCS8_HEAD } from './key-file.js';
-import { ORDER, toNumber, verify } from './zip215.js';
+import { hashToNumber, ORDER, toNumber, verify } from './zip215.js';
+
+const SALT_PREFIX = fromText('salt');
 
 /** @type {(prefix: 'tt' | 'ttpub', named: unknown, wanted: string) => boolean} */
 function isAbsentOr(prefix, named, wanted) {
@@ -29,6 +31,8 @@ export class Key {
   #key;
   #seed;
   #ownAddress;
+  /** The secret scalar of RFC 8032. @type {bigint | undefined} */
+  #scalar;
 
   /**
    * @param {CryptoKey} key
@@ -100,13 +104,12 @@ export class Key {
    * @type {(tag: string, content: string) => Promise<string>}
    */
   async signSalted(tag, content) {
-    const message = fromBytes(signedBytes(tag, content));
-    const salted = fromText('salt') + fromBytes(crypto.getRandomValues(new Uint8Array(32))) + message;
+    const message = signedHex(tag, content);
+    const salted = SALT_PREFIX + fromBytes(crypto.getRandomValues(new Uint8Array(32))) + message;
     const first = new Uint8Array(await subtle().sign('Ed25519', this.#key, toBytes(salted)));
     const r = fromBytes(first.subarray(0, 32));
-    const digest = async (/** @type {string} */ hex) => toNumber(new Uint8Array(await subtle().digest('SHA-512', toBytes(hex))));
-    const [k, other, expanded] = await Promise.all([r + this.publicKey + message, r + this.publicKey + salted, this.#seed].map(digest));
-    const secret = (expanded & (2n ** 254n - 8n)) | (2n ** 254n);
+    const [k, other] = await Promise.all([message, salted].map((signed) => hashToNumber(r + this.publicKey + signed)));
+    const secret = (this.#scalar ??= ((await hashToNumber(this.#seed)) & (2n ** 254n - 8n)) | (2n ** 254n));
     const s = (toNumber(first.subarray(32)) + ((k + ORDER - (other % ORDER)) % ORDER) * secret) % ORDER;
     return r + fromBytes(toBytes(s.toString(16).padStart(64, '0')).reverse());
   }

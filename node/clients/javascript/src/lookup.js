@@ -56,6 +56,8 @@ export async function checkedHistory(from, { headers = [], ...page }, subject, s
     return /** @type {Promise<Header>} */ (verified.get(height));
   };
   const transactions = [];
+  /** @type {import('./inclusion.js').LastNodes} */
+  const last = [];
   // Newest first, the light client needs the fewest steps through the blocks from before a restore.
   for (const { inclusion, ...given } of await Promise.all(page.transactions.map(readContent))) {
     if (start > 0 && !(given.height >= start)) {
@@ -64,7 +66,7 @@ export async function checkedHistory(from, { headers = [], ...page }, subject, s
     }
     if (!inclusion) throw lacksPath(from.node);
     const header = await headerAt(given.height);
-    transactions.push(await provenInBlock(header, given, inclusion, subject, async () => receiptIn(await receiptPageOf(header, inclusion), given)));
+    transactions.push(await provenInBlock(header, given, inclusion, subject, async () => receiptIn(await receiptPageOf(header, inclusion), given), last));
   }
   return { ...page, transactions };
 }
@@ -72,10 +74,10 @@ export async function checkedHistory(from, { headers = [], ...page }, subject, s
 /**
  * Checks a transaction whose content has been read against its block, and that it belongs to the history of `subject`, if there is one.
  * @type {(header: Header, given: any, inclusion: import('./inclusion.js').Inclusion, subject: object | null,
- *   receipt: () => Promise<import('./programs.js').Receipt>) => Promise<any>}
+ *   receipt: () => Promise<import('./programs.js').Receipt>, last?: import('./inclusion.js').LastNodes) => Promise<any>}
  */
-export async function provenInBlock(header, given, inclusion, subject, receipt) {
-  await verifyPath(header.transactions_root, given.id, inclusion);
+export async function provenInBlock(header, given, inclusion, subject, receipt, last) {
+  await verifyPath(header.transactions_root, given.id, inclusion, last);
   const one = asExecuted(given, header);
   const hasPlace = one.height === header.height && one.index === inclusion.index && one.time === header.time;
   const isProven = one.transaction && hasPlace && one.outcome === inclusion.outcome;

@@ -225,7 +225,7 @@ export async function withFacts({ role: _role, actions: _actions, failure: _fail
     if (action) actions.push({ operation, ...action });
   }
   const [reference, memo] = [referenceIn(operations), memoIn(operations)];
-  return { ...one, role: roleOf(one), actions, ...(reference && { reference }), ...(memo && { memo }) };
+  return Object.assign(one, { role: roleOf(one), actions }, reference && { reference }, memo && { memo });
 }
 
 /** The action of an operation, or else the operation. A checked one has only hex. @type {(operation: any) => any} */

@@ -1,7 +1,7 @@
 // Checks the operations that a caller wants signed, and copies them into their one exact form.
 
 import { TintypeError } from './error.js';
-import { fromText, hex, plainHex, toBytes, toHex } from './hex.js';
+import { fromText, hex, plainHex, toHex, toLossyText } from './hex.js';
 import { isVouchedFor, kindOf, readIdentity } from './identity.js';
 import { checkFields, flag, malformed, quoted, spaceName, typeOf, unicode, whole } from './input.js';
 import { accessPut, notePut, withNotes } from './meaning.js';
@@ -90,18 +90,19 @@ function bytesOf(operation, name) {
   const given = hex(plainHex(unicode(`${name}_hex`, digits)), undefined, `${name}_hex`);
   if (plain == null || toHex(plain, name) === given) return given;
   // Nodes show a key that is not UTF-8 with replacement characters.
-  if (name === 'key' && plain === new TextDecoder('utf-8', { ignoreBOM: true }).decode(toBytes(given))) return given;
+  if (name === 'key' && plain === toLossyText(given)) return given;
   throw malformed(`${name} and ${name}_hex differ`, 'remove the one that you did not change');
 }
 
+const KINDS_HELP = `give an object whose kind is one of: ${Object.keys({ ...KINDS, ...PROGRAM_FIELDS }).join(', ')}`;
+
 /** @type {(operation: any, note: Parameters<Check>[2]) => Operation & { memo?: string }} */
 function checkOperation(operation, note) {
-  const help = `give an object whose kind is one of: ${Object.keys({ ...KINDS, ...PROGRAM_FIELDS }).join(', ')}`;
-  if (typeOf(operation) !== 'an object') throw malformed(`an operation must be an object, not ${typeOf(operation)}`, help);
+  if (typeOf(operation) !== 'an object') throw malformed(`an operation must be an object, not ${typeOf(operation)}`, KINDS_HELP);
   const { kind } = operation;
-  if (typeof kind !== 'string') throw malformed(`kind must be a text, not ${typeOf(kind)}`, help);
+  if (typeof kind !== 'string') throw malformed(`kind must be a text, not ${typeOf(kind)}`, KINDS_HELP);
   if (Object.hasOwn(PROGRAM_FIELDS, kind)) return checkOperation(asPut(operation), note);
-  if (!Object.hasOwn(KINDS, kind)) throw malformed(`there is no kind ${quoted(kind)} to send`, help);
+  if (!Object.hasOwn(KINDS, kind)) throw malformed(`there is no kind ${quoted(kind)} to send`, KINDS_HELP);
   const { fields, bytes = [], unused = [] } = KINDS[kind];
   checkFields(kind, operation, ['kind', ...Object.keys(fields), ...[...bytes, ...unused].flatMap((name) => [name, `${name}_hex`])]);
   const checked = Object.fromEntries([
@@ -118,7 +119,8 @@ function checkOperation(operation, note) {
  */
 function refuseSeed({ space = '', key_hex = '', value_hex = '' }, seed) {
   for (const [name, digits] of Object.entries({ space: fromText(space), key: key_hex, value: value_hex })) {
-    if (digits === seed || new TextDecoder().decode(toBytes(digits)).toLowerCase().includes(seed)) {
+    if (digits.length < seed.length) continue;
+    if (digits === seed || toLossyText(digits).toLowerCase().includes(seed)) {
       throw malformed(`${name} has the sender's secret key`, 'everybody can read the chain');
     }
   }

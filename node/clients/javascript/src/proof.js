@@ -77,8 +77,7 @@ async function fold(left, [first, ...others], right) {
   let last = first.place;
   for (const { place, subtree } of others) {
     if (place <= last) throw invalid('the entries are out of order');
-    let bit = 0;
-    while (isSet(last, bit) === isSet(place, bit)) bit++;
+    const bit = firstDifference(last, place);
     await joinBelow(bit);
     lefts.push({ bit, sibling: current });
     current = await subtree;
@@ -108,6 +107,15 @@ function checkSteps(steps, place, set) {
 /** @type {(place: string, bit: number) => boolean} */
 const isSet = (place, bit) => ((parseInt(place[bit >> 2], 16) >> (3 - (bit & 3))) & 1) === 1;
 
+/** The first bit in which two different places differ. @type {(one: string, other: string) => number} */
+function firstDifference(one, other) {
+  let digit = 0;
+  while (one.charCodeAt(digit) === other.charCodeAt(digit)) digit++;
+  let bit = 4 * digit;
+  while (isSet(one, bit) === isSet(other, bit)) bit++;
+  return bit;
+}
+
 /** @type {() => Promise<Subtree>} */
 const emptyTree = async () => ({ hash: await hash(Tag.emptyTree, ''), entries: 0, bytes: 0 });
 
@@ -123,9 +131,12 @@ async function ofLeaf({ place, key, value_length, value_hash }) {
   return { hash: await hash(Tag.leaf, content), entries: 1, bytes: key_length + value_length + 8 };
 }
 
+/** Like `subtree.write`, which would check the digits of each hash again. @type {(subtree: Subtree) => string} */
+const writeSubtree = ({ hash, entries, bytes }) => hash + u64.write(entries) + u64.write(bytes);
+
 /** The inner node whose children split at `bit`. @type {(bit: number, left: Subtree, right: Subtree) => Promise<Subtree>} */
 async function parent(bit, left, right) {
-  const content = u16.write(bit) + subtree.write(left) + subtree.write(right);
+  const content = u16.write(bit) + writeSubtree(left) + writeSubtree(right);
   return { hash: await hash(Tag.innerNode, content), entries: left.entries + right.entries, bytes: left.bytes + right.bytes };
 }
 

@@ -37,7 +37,7 @@ export async function readContent(given) {
   if (!answer.transaction) return withFacts({ ...answer, sender: undefined, nonce: undefined, operations: undefined });
   if ((await hash(Tag.transactionId, answer.transaction)) !== answer.id) throw invalid('it has the content of another transaction');
   const { public_key, nonce, operations } = decodeAny(answer.transaction);
-  return withFacts({ ...answer, sender: signsFor(operations) ?? (await hash(Tag.address, public_key)), nonce, operations });
+  return withFacts(Object.assign(answer, { sender: signsFor(operations) ?? (await hash(Tag.address, public_key)), nonce, operations }));
 }
 
 /** Decodes a transaction whose block, and so its protocol, is not known yet. @param {string} signed */

@@ -1,7 +1,8 @@
 // Verifies Ed25519 signatures by the rules of ZIP 215. WebCrypto refuses some signatures that the chain accepts, so `keys.js` checks here
 // what it refuses. This code is slow, and its time depends on its input: it must never see a secret key.
 
-import { subtle } from './hash.js';
+import { digest } from './hash.js';
+import { fromBytes, toBytes } from './hex.js';
 
 /** @typedef {[x: bigint, y: bigint, z: bigint, t: bigint]} Point in extended coordinates: x/z and y/z, with t = xy/z */
 
@@ -24,7 +25,10 @@ const D = mod(-121665n * power(121666n, P - 2n));
 const SQRT_MINUS_1 = power(2n, (P - 1n) / 4n);
 
 /** Reads a little-endian number. @type {(bytes: Uint8Array) => bigint} */
-export const toNumber = (bytes) => bytes.reduceRight((number, byte) => (number << 8n) | BigInt(byte), 0n);
+export const toNumber = (bytes) => BigInt(`0x${fromBytes(bytes.toReversed())}`);
+
+/** The SHA-512 of hex, as a little-endian number. @type {(content: string) => Promise<bigint>} */
+export const hashToNumber = async (content) => toNumber(toBytes(await digest('SHA-512', content)));
 
 /** The point with this encoding, or null. The encoding need not be canonical. @type {(bytes: Uint8Array) => Point | null} */
 export function toPoint(bytes) {
@@ -67,7 +71,7 @@ export async function verify(publicKey, message, signature) {
   const s = toNumber(signature.subarray(32));
   const [a, r] = [toPoint(publicKey), toPoint(encodedR)];
   if (!a || !r || s >= ORDER) return false;
-  const k = mod(toNumber(new Uint8Array(await subtle().digest('SHA-512', new Uint8Array([...encodedR, ...publicKey, ...message])))), ORDER);
+  const k = mod(await hashToNumber([encodedR, publicKey, message].map(fromBytes).join('')), ORDER);
   const [x, y, z, t] = add(r, multiply(k, a));
   const difference = multiply(8n, add(multiply(s, BASE), [-x, y, z, -t]));
   return difference[0] === 0n && difference[1] === difference[2];

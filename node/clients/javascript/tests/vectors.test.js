@@ -98,3 +98,19 @@ test('inclusions.json', async () => {
     assert.equal(await resultOf('invalid', () => verifyPath(transactions_root, id, inclusion)), valid ? undefined : 'invalid', name);
   }
 });
+
+test('the nodes of an earlier path do not change the verdict on another', async () => {
+  const { vectors } = await read('inclusions');
+  const verdict = ({ transactions_root, id, inclusion }, last) => resultOf('invalid', () => verifyPath(transactions_root, id, inclusion, last));
+  for (const earlier of vectors) {
+    const { path } = earlier.inclusion;
+    const withDigit = (at, digit) => ({ ...earlier, valid: false, inclusion: { ...earlier.inclusion, path: path.slice(0, at) + digit + path.slice(at + 1) } });
+    const siblings = Array.from({ length: earlier.valid ? path.length / 64 : 0 }, (_, level) => 64 * level);
+    const changed = siblings.flatMap((at) => [withDigit(at, path[at] === '0' ? '1' : '0'), withDigit(at, String.fromCharCode(256 + path.charCodeAt(at)))]);
+    for (const later of [...vectors, ...changed]) {
+      const last = [];
+      await verdict(earlier, last);
+      assert.equal(await verdict(later, last), later.valid ? undefined : 'invalid', `${later.name} after ${earlier.name}`);
+    }
+  }
+});

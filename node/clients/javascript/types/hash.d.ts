@@ -22,7 +22,11 @@ export declare const Tag: {
 export declare const hasCryptography: () => boolean;
 /** Typed as `any`, because its own types refuse bytes that may be in shared memory. @type {() => any} */
 export declare function subtle(): any;
+/** @type {(algorithm: 'SHA-256' | 'SHA-512', content: string) => Promise<string>} */
+export declare function digest(algorithm: "SHA-256" | "SHA-512", content: string): Promise<string>;
 /** @type {(tag: string, content: string) => Promise<string>} */
 export declare const hash: (tag: string, content: string) => Promise<string>;
-/** The bytes that a signature covers. @type {(tag: string, content: string) => Uint8Array} */
+/** What a signature covers. @type {(tag: string, content: string) => string} */
+export declare const signedHex: (tag: string, content: string) => string;
+/** @type {(tag: string, content: string) => Uint8Array} */
 export declare const signedBytes: (tag: string, content: string) => Uint8Array;

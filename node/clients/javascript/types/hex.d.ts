@@ -1,3 +1,5 @@
+/** @type {(text: string) => boolean} */
+export declare const isHex: (text: string) => boolean;
 /**
  * Checks that a text is hex, of `length` bytes if given, and returns it in lower case.
  * The error does not repeat the text, which may be a secret.
@@ -13,8 +15,15 @@ export declare const plainHex: (text: string) => string;
 export declare const fromBase64: (text: string) => string;
 /** @type {(text: string) => Uint8Array} */
 export declare function toBytes(text: string): Uint8Array<ArrayBufferLike>;
-/** @type {(bytes: Uint8Array) => string} */
-export declare function fromBytes(bytes: Uint8Array<ArrayBufferLike>): string;
+/**
+ * Like `toBytes`, and several times as fast in Node.js. There the bytes share their memory with other buffers, so they must not reach the app.
+ * @type {(text: string) => Uint8Array}
+ */
+export declare function toPooledBytes(text: string): Uint8Array<ArrayBufferLike>;
+/** Browsers from before 2025 lack `toHex`. @type {(bytes: Uint8Array & { toHex?: () => string }) => string} */
+export declare const fromBytes: (bytes: Uint8Array & {
+    toHex?: () => string;
+}) => string;
 /** The UTF-8 bytes of a text. @type {(text: string) => string} */
 export declare const fromText: (text: string) => string;
 /** @type {(value: string | Uint8Array, what?: string) => string} */

@@ -20,8 +20,20 @@ export type Included = {
     block_hash: string;
     header: Header;
 };
-/** Throws unless the path leads from this transaction to `root`. @type {(root: string, id: string, inclusion: Inclusion) => Promise<void>} */
-export declare function verifyPath(root: string, id: string, { index, count, outcome, path }: Inclusion): Promise<void>;
+export type LastNodes = {
+    left: string;
+    right: string;
+    parent: Promise<string>;
+}[];
+/**
+ * The inner node that was hashed last on each level of a tree. The paths of neighbouring transactions share most of their nodes.
+ * @typedef {{ left: string, right: string, parent: Promise<string> }[]} LastNodes
+ */
+/**
+ * Throws unless the path leads from this transaction to `root`. `last` only saves hashing the same bytes again.
+ * @type {(root: string, id: string, inclusion: Inclusion, last?: LastNodes) => Promise<void>}
+ */
+export declare function verifyPath(root: string, id: string, { index, count, outcome, path }: Inclusion, last?: LastNodes | undefined): Promise<void>;
 /** A node of release 0.1.7 has no paths. @type {(node: import('./endpoint.js').Target) => TintypeError} */
 export declare const lacksPath: (node: import('./endpoint.js').Target) => TintypeError;
 /**

@@ -21,7 +21,7 @@ export declare function checkedHistory(from: import("./entries.js").CheckedNode,
 /**
  * Checks a transaction whose content has been read against its block, and that it belongs to the history of `subject`, if there is one.
  * @type {(header: Header, given: any, inclusion: import('./inclusion.js').Inclusion, subject: object | null,
- *   receipt: () => Promise<import('./programs.js').Receipt>) => Promise<any>}
+ *   receipt: () => Promise<import('./programs.js').Receipt>, last?: import('./inclusion.js').LastNodes) => Promise<any>}
  */
 export declare function provenInBlock(header: {
     protocol_version: number;
@@ -37,4 +37,4 @@ export declare function provenInBlock(header: {
     state_root: string;
     validators: string;
     next_validators: string;
-}, given: any, inclusion: import("./inclusion.js").Inclusion, subject: object | null, receipt: () => Promise<import('./programs.js').Receipt>): Promise<any>;
+}, given: any, inclusion: import("./inclusion.js").Inclusion, subject: object | null, receipt: () => Promise<import('./programs.js').Receipt>, last: import("./inclusion.js").LastNodes | undefined): Promise<any>;

@@ -3,6 +3,8 @@ export type Point = [x: bigint, y: bigint, z: bigint, t: bigint];
 export declare const ORDER: bigint;
 /** Reads a little-endian number. @type {(bytes: Uint8Array) => bigint} */
 export declare const toNumber: (bytes: Uint8Array) => bigint;
+/** The SHA-512 of hex, as a little-endian number. @type {(content: string) => Promise<bigint>} */
+export declare const hashToNumber: (content: string) => Promise<bigint>;
 /** The point with this encoding, or null. The encoding need not be canonical. @type {(bytes: Uint8Array) => Point | null} */
 export declare function toPoint(bytes: Uint8Array<ArrayBufferLike>): Point | null;
 export declare const BASE: Point;
