@@ -57,7 +57,7 @@ use uplink::Uplink;
 /// An answer that has no turn after this time is refused. Its receiver has asked another peer by then.
 pub const ANSWER_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// The least time between two [`NetworkInput::Peers`]. Its cost grows with the number of peers.
+/// The least mean time between two [`NetworkInput::Peers`]. Its cost grows with the number of peers.
 pub fn peers_pause(peers: usize) -> Duration {
     Duration::from_millis(4 * peers.max(5) as u64)
 }

@@ -70,8 +70,13 @@ pub async fn run(
                         diagnostics.set_no_snapshot(Some(FIRST_SNAPSHOT_MISSING))
                     }
                 }
+                // Validators that start together get their last answers at the same moment. If one
+                // kept sleeping, the others would decide the first block without it.
+                let awaits_peers = stage != Stage::Running && reason == WaitReason::Undecided;
+                let all_answers = services.peers.heads.answered_by(config.p2p.peers.len());
                 tokio::select! {
                     () = sleep(time) => {}
+                    () = all_answers, if awaits_peers => {}
                     _ = stopping.wait_for(|stop| *stop) => break,
                 }
             }

@@ -4,6 +4,7 @@
 //! block. Effects are applied under the lock, which keeps them in order.
 
 mod links;
+mod peer_list_pace;
 mod requests;
 mod turns;
 
@@ -18,9 +19,9 @@ use links::PeerStreams;
 use links::SentCounts;
 use node_network::{
     FetchVerdict, NetworkCore, NetworkEffect, NetworkInput, PeerLink, RequestId, Wanted,
-    peers_pause,
 };
 use p2p::{Network, Peer, Response};
+use peer_list_pace::PeerListPace;
 use std::{
     collections::{BTreeSet, HashMap},
     convert::Infallible,
@@ -31,7 +32,7 @@ use tokio::{
     runtime::Handle as Tokio,
     sync::{Notify, oneshot},
     task::AbortHandle,
-    time::{sleep, timeout_at},
+    time::{sleep_until, timeout_at},
 };
 
 const _: () = assert!(
@@ -253,12 +254,14 @@ impl NetworkDriver {
 
     async fn follow_links(self: &Arc<Self>) -> Infallible {
         let mut links = self.network.links();
+        let mut pace = PeerListPace::default();
         loop {
             let current = links.borrow_and_update().clone();
             let peers = lock(&self.state).streams.replace(current);
-            let pause = peers_pause(peers.len());
+            let count = peers.len();
             self.step(NetworkInput::Peers(peers));
-            sleep(pause).await;
+            let next = pace.record(count, self.started.elapsed());
+            sleep_until((self.started + next).into()).await;
             if links.changed().await.is_err() {
                 std::future::pending::<()>().await;
             }
