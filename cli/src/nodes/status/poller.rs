@@ -19,7 +19,9 @@ use client::api::RemedyKind;
 use ledger::hash::ChainId;
 use std::time::{Duration, Instant};
 
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// The pause between two polls doubles, because most waits are short.
+const PAUSE_FIRST: Duration = Duration::from_millis(10);
+const PAUSE_MAX: Duration = Duration::from_millis(100);
 
 /// Polls nodes over connections that stay open. Nodes may be added to the folder meanwhile.
 #[derive(Debug)]
@@ -116,12 +118,14 @@ impl Poller {
         is_wanted: &dyn Fn(&NetworkStatus) -> bool,
     ) -> Result<NetworkStatus> {
         let deadline = Instant::now() + limit;
+        let mut pause = PAUSE_FIRST;
         loop {
             let status = self.poll()?;
             if is_wanted(&status) || Instant::now() >= deadline {
                 return Ok(status);
             }
-            std::thread::sleep(POLL_INTERVAL);
+            std::thread::sleep(pause);
+            pause = PAUSE_MAX.min(2 * pause);
         }
     }
 

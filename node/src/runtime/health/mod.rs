@@ -49,7 +49,8 @@ pub async fn watch(services: &Services) -> Infallible {
     }
     let mut has_warned_of_budget = false;
     loop {
-        tokio::time::sleep(CHECK_EVERY).await;
+        let is_due = services.monitor.absence.is_check_due.notified();
+        let _ = tokio::time::timeout(CHECK_EVERY, is_due).await;
         check_threads(&services.monitor.jobs);
         let health = Health::of(services);
         if !has_warned_of_budget && let Some(why) = health.budget_too_small() {

@@ -40,7 +40,7 @@ use recovery::{RecoveryOptions, restore::replaced, sources::undone::Undone};
 use serde::Serialize;
 use std::time::Duration;
 
-/// How long a start waits for the fault tolerance, which nodes compute twice a second.
+/// How long a start waits for the fault tolerance, which a node knows once all validators have voted.
 const TOLERANCE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What ends the nodes.

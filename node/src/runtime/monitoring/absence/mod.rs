@@ -40,6 +40,7 @@ use std::{
     sync::Mutex,
     time::{Duration, Instant},
 };
+use tokio::sync::Notify;
 use tolerance::{outlook, tolerance};
 
 /// How long the figure stays when it cannot be renewed. A busy node is often a few blocks behind
@@ -73,6 +74,8 @@ pub struct AbsenceWatch {
     /// Each vote takes this lock, so nothing slow happens under it.
     roll: Mutex<RollCall>,
     findings: Mutex<Findings>,
+    /// Notified when the votes first show who is present. `testnet` waits for the first figure.
+    pub is_check_due: Notify,
 }
 
 /// What the last check has found.
@@ -107,6 +110,7 @@ impl AbsenceWatch {
                 outages: OutageLog::read(&file),
             }),
             file,
+            is_check_due: Notify::new(),
         }
     }
 
@@ -117,7 +121,7 @@ impl AbsenceWatch {
 
     /// Records a verified vote from the network. `is_direct` says whether its signer has sent it.
     pub fn record_vote(&self, vote: &Vote, is_direct: bool) {
-        lock(&self.roll).record_vote(vote, is_direct, Instant::now());
+        self.record(|roll, now| roll.record_vote(vote, is_direct, now));
     }
 
     pub fn last_vote_at(&self, validator: &Address) -> Option<Instant> {
@@ -129,12 +133,20 @@ impl AbsenceWatch {
     }
 
     pub fn record_own_vote(&self, vote: &Vote) {
-        lock(&self.roll).record_own_vote(vote, Instant::now());
+        self.record(|roll, now| roll.record_own_vote(vote, now));
     }
 
     /// Records a final block. `next` are the validators of the height after it.
     pub fn record_block(&self, certificate: &Certificate, next: &ValidatorSet) {
-        lock(&self.roll).record_block(certificate, next, Instant::now());
+        self.record(|roll, now| roll.record_block(certificate, next, now));
+    }
+
+    fn record(&self, change: impl FnOnce(&mut RollCall, Instant)) {
+        let mut roll = lock(&self.roll);
+        change(&mut roll, Instant::now());
+        if roll.take_first_completion() {
+            self.is_check_due.notify_one();
+        }
     }
 
     /// What this node knows from the votes, encoded for a peer. It never passes on reports.

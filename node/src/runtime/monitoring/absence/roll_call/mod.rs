@@ -99,6 +99,8 @@ pub struct RollCall {
     witnessed_at: Option<Instant>,
     checked_at: Instant,
     followed_at: Instant,
+    /// Whether this node and all other validators have voted since this node started.
+    was_complete: bool,
 }
 
 impl RollCall {
@@ -113,6 +115,7 @@ impl RollCall {
             witnessed_at: None,
             checked_at: now,
             followed_at: now,
+            was_complete: false,
         };
         roll.start(validators);
         roll
@@ -287,12 +290,25 @@ impl RollCall {
                 });
             }
         }
-        let mut voters = self.voters.values();
-        let is_known = voters.all(|voter| voter.standing != Standing::Unknown);
-        is_known.then(|| AbsenceReport {
+        self.knows_all().then(|| AbsenceReport {
             validators: self.validators.hash(),
             absent,
         })
+    }
+
+    fn knows_all(&self) -> bool {
+        let mut voters = self.voters.values();
+        voters.all(|voter| voter.standing != Standing::Unknown)
+    }
+
+    /// Returns true once: as soon as the votes suffice for the first report of [`Self::check`].
+    pub fn take_first_completion(&mut self) -> bool {
+        if self.was_complete {
+            return false;
+        }
+        self.was_complete =
+            self.own_last.is_some() && self.witnessed_at.is_some() && self.knows_all();
+        self.was_complete
     }
 
     /// For each validator, the number of heights at which no vote of it has arrived.

@@ -254,3 +254,23 @@ fn only_the_current_validators_are_expected_to_vote() {
     assert_eq!(report.absent[0].address, address(4));
     assert_eq!(report.absent[0].since_height, first);
 }
+
+#[test]
+fn the_first_report_is_due_once_all_validators_have_voted() {
+    let mut scene = Scene::of(set(&[0, 1, 2, 3]));
+    scene.blocks(1, &[1, 2], 0);
+    assert!(!scene.roll.take_first_completion());
+    scene.votes(&[3], VoteKind::Prevote);
+    assert!(scene.roll.take_first_completion());
+    assert!(scene.roll.check(true, scene.now, TimestampMs(1)).is_some());
+    scene.blocks(1, &[1, 2, 3], 0);
+    assert!(!scene.roll.take_first_completion());
+}
+
+#[test]
+fn a_sole_validator_can_report_after_its_first_vote() {
+    let mut scene = Scene::of(set(&[0]));
+    assert!(!scene.roll.take_first_completion());
+    scene.votes(&[], VoteKind::Prevote);
+    assert!(scene.roll.take_first_completion());
+}
