@@ -131,6 +131,8 @@ class AsyncStream[T](AsyncIterator[T]):
         self._reads += 1
         while (stream := await self._opened()) and not stream._closer.is_closed:
             if self._reading is None and length_hint(stream):
+                # Otherwise other tasks and timeouts would wait until the app has handled the whole block.
+                await asyncio.sleep(0)
                 return stream._read()
             job = self._reading = self._reading or _Job(stream._read)
             try:
@@ -169,7 +171,12 @@ class AsyncItems[T](AsyncIterator[T]):
         if self._is_broken:
             raise Error("closed", "an earlier read of this list has not returned", "request the list again")
         self._is_broken = True
-        item = self._next() if length_hint(self._items) else await self._client._run(self._next)
+        if length_hint(self._items):
+            # Otherwise other tasks and timeouts would wait until the app has handled the whole page.
+            await asyncio.sleep(0)
+            item = self._next()
+        else:
+            item = await self._client._run(self._next)
         self._is_broken = False
         if item is None:
             raise StopAsyncIteration
