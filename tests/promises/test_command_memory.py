@@ -80,6 +80,21 @@ class WrongFiles(Scene):
         self.assertLess(len(done.stderr), 6000)
 
 
+class DenseFiles(Scene):
+    def test_a_batch_and_a_proof_with_very_many_values_are_accepted(self) -> None:
+        program = self.program
+        program.start_testnet("--validators 1")
+        call = {"kind": "call", "program": "missing", "method": "m", "arguments": [{}] * 21_000}
+        (program.folder / "dense.json").write_text(json.dumps([call] * 4, separators=(",", ":")))
+        sign = "tx batch dense.json --from alice --sign-only --last-valid 9999 --nonce"
+        signed = [program(f"{sign} {nonce}")["transaction"] for nonce in range(4)]
+        url = program.url("testnet/node0")
+        answers = json.loads(request(f"{url}/v1/transactions?wait=30", signed)[1])
+        for height in {answer["height"] for answer in answers}:
+            program.write("block.json", program(f"query block {height} --proof"))
+            self.assert_has(program("verify answer block.json"), verified=True)
+
+
 class WholeSpaces(Scene):
     RECORDS = 15_000
     ALL = "query space generated --all --dir net"

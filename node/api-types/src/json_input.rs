@@ -20,8 +20,9 @@ const OBJECT_BYTES: usize = 640;
 /// Evidence is strings of at least this length: hashes, signatures and signed transactions in hex.
 const EVIDENCE_BYTES_MIN: usize = 64;
 /// The memory that one byte of evidence earns. A document repeats its signed bytes in a decoded
-/// form, which takes about ten times as much for a transfer, and more for a program's arguments.
-const TREE_BYTES_PER_EVIDENCE_BYTE: usize = 32;
+/// form. The densest is a call with the arguments `[{},{},...]`, at 118 bytes for each hex digit,
+/// and a document may show them more than once. No valid proof may be refused.
+const TREE_BYTES_PER_EVIDENCE_BYTE: usize = 512;
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum JsonTooLarge {

@@ -10,7 +10,11 @@ use client::api::{
     json_input::{QUOTE_BYTES_MAX, check_tree, shortened},
 };
 use ledger::{
-    program::Action, reference, text::secrets::concealed, transaction::Operation, units::Amount,
+    program::Action,
+    reference,
+    text::secrets::concealed,
+    transaction::{Operation, TRANSACTION_BYTES_MAX},
+    units::Amount,
 };
 use recovery::files::input;
 use serde::{Deserialize, Deserializer, de};
@@ -72,11 +76,15 @@ fn parse_operations(
     let document = document
         .transpose()
         .map_err(|e| invalid("operations", &e))?;
-    check_tree(document.map_or(text, |found| found.operations.get()), &[]).map_err(|why| {
+    let list = document.map_or(text, |found| found.operations.get());
+    // A short list can be valid however many values the arguments of its calls have.
+    if list.len() > TRANSACTION_BYTES_MAX
+        && let Err(why) = check_tree(list, &[])
+    {
         let message = format!("the list is too large for one transaction: {why}");
-        Failure::new(Exit::Refused, "too_large", message)
-            .help("split it, or send its rows with `tintype tx pay` or `tintype tx import`")
-    })?;
+        return Err(Failure::new(Exit::Refused, "too_large", message)
+            .help("split it, or send its rows with `tintype tx pay` or `tintype tx import`"));
+    }
     let list = match is_document {
         true => serde_json::from_str(text).map(|document: Document<_>| document.operations),
         false => serde_json::from_str(text),
