@@ -53,7 +53,7 @@ pub fn for_each_entry(
         let PlaceRange { from, to } = range;
         let path = paths::state_entries(&state_proof.height) + &format!("?from={from}&to={to}");
         let page: StateRange = client.get(&path)?;
-        let bytes = hex::decode(&page.proof).map_err(|e| invalid(&e))?;
+        let bytes = ledger::text::from_hex(&page.proof).map_err(|e| invalid(&e))?;
         let proof: RangeProof =
             codec::decode(&bytes, RANGE_PROOF_BYTES_MAX).map_err(|e| invalid(&e))?;
         let page = proof

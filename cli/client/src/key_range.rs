@@ -152,8 +152,8 @@ fn check_records(
     keys: &[Vec<u8>],
 ) -> std::result::Result<(), String> {
     for (one, key) in page.records.iter().zip(keys) {
-        let proof =
-            hex::decode(one.proof.as_deref().unwrap_or_default()).map_err(|e| e.to_string())?;
+        let proof = ledger::text::from_hex(one.proof.as_deref().unwrap_or_default())
+            .map_err(|e| e.to_string())?;
         let proven = state.entry::<entries::Record>(&(space.to_owned(), key.clone()), &proof);
         let proven = proven.map_err(|e| e.to_string())?.into_value();
         if proven.is_none_or(|record| SpaceRecord::new(key, record) != one.record) {

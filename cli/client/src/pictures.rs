@@ -317,7 +317,8 @@ pub fn get_picture_reports(client: &Client, height: Height) -> Result<Option<Pic
         false => answer.certified,
     };
     let proof = list.state_proof.proof.unwrap_or_default();
-    let proof = hex::decode(proof).map_err(|e| Error::failed("bad_answer", e.to_string()))?;
+    let proof =
+        ledger::text::from_hex(&proof).map_err(|e| Error::failed("bad_answer", e.to_string()))?;
     let record = PictureRecord {
         block: light_block(client, &list.state_proof.height.to_string())?,
         proof,
@@ -393,7 +394,7 @@ fn decode_page(text: &str) -> Result<(TxId, WaitingReport)> {
 
 fn decode(text: &str) -> Result<SignedTransaction> {
     let malformed = |why: String| Error::failed("bad_answer", format!("a transaction: {why}"));
-    let bytes = hex::decode(text).map_err(|e| malformed(e.to_string()))?;
+    let bytes = ledger::text::from_hex(text).map_err(|e| malformed(e.to_string()))?;
     let signed = SignedTransaction::decode(&bytes).map_err(|e| malformed(e.to_string()))?;
     Ok(signed.claim().clone())
 }

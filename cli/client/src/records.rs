@@ -61,7 +61,8 @@ pub fn get_first_records(
 ) -> Result<SpaceRecords> {
     let mut records = Vec::new();
     let end = visit_records(checker, client, space, height, |page| {
-        let key = |record: &SpaceRecord| hex::decode(&record.key_hex).unwrap_or_default();
+        let key =
+            |record: &SpaceRecord| ledger::text::from_hex(&record.key_hex).unwrap_or_default();
         records.extend(page.into_iter().filter(|one| range.contains(&key(one))));
         if records.len() / 2 > limit {
             keep_first(&mut records, range, limit);

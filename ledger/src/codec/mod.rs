@@ -163,7 +163,7 @@ pub mod bytes {
 
     pub fn serialize<S: Serializer>(bytes: &[u8], serializer: S) -> Result<S::Ok, S::Error> {
         if serializer.is_human_readable() {
-            hex::encode(bytes).serialize(serializer)
+            const_hex::encode(bytes).serialize(serializer)
         } else {
             serializer.serialize_bytes(bytes)
         }

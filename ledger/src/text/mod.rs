@@ -53,11 +53,11 @@ pub enum Identity {
 impl Identity {
     /// Reads bech32m or hex, in upper or lower case.
     pub fn parse(text: &str) -> Result<Self, IdentityError> {
-        let (typed, text) = (text.trim(), text.trim().to_ascii_lowercase());
-        let mut bytes = [0; 32];
-        if hex::decode_to_slice(without_hex_prefix(&text), &mut bytes).is_ok() {
+        let typed = text.trim();
+        if let Ok(Ok(bytes)) = from_hex(without_hex_prefix(typed)).map(<[u8; 32]>::try_from) {
             return Ok(Self::Bare(bytes));
         }
+        let text = typed.to_ascii_lowercase();
         let prefix = text.split_once('1').map(|(prefix, _)| prefix);
         let Some(prefix @ (ADDRESS_PREFIX | PUBLIC_KEY_PREFIX)) = prefix else {
             return Err(IdentityError::Malformed);
@@ -116,6 +116,19 @@ fn encode(prefix: &str, bytes: &[u8; 32]) -> String {
 pub fn without_hex_prefix(text: &str) -> &str {
     let digits = text.strip_prefix("0x").or_else(|| text.strip_prefix("0X"));
     digits.unwrap_or(text)
+}
+
+/// Decodes hex digits without a prefix, ten times as fast as the crate `hex`.
+///
+/// # Errors
+/// If the text has another character, or an odd length.
+pub fn from_hex(digits: &str) -> Result<Vec<u8>, const_hex::FromHexError> {
+    // The library would skip a prefix, which gives the same bytes a second spelling.
+    if let [b'0', letter @ (b'x' | b'X'), ..] = digits.as_bytes() {
+        let c = char::from(*letter);
+        return Err(const_hex::FromHexError::InvalidHexCharacter { c, index: 1 });
+    }
+    const_hex::decode(digits)
 }
 
 /// Why a text is not a whole number.

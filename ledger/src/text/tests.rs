@@ -96,3 +96,15 @@ fn a_json_number_may_be_a_string_but_no_fraction() {
         assert_eq!(read(json), None, "{json}");
     }
 }
+
+#[test]
+fn hex_digits_have_no_prefix() {
+    assert_eq!(from_hex("0aFf"), Ok(vec![0x0a, 0xff]));
+    assert_eq!(from_hex(""), Ok(Vec::new()));
+    for text in ["0x0a", "0X0a", "0x", "0", "0g", "é"] {
+        assert!(from_hex(text).is_err(), "{text}");
+    }
+    let digits = "ab".repeat(32);
+    assert!(Identity::parse(&format!("0X{digits}")).is_ok());
+    assert!(Identity::parse(&format!("0x0x{digits}")).is_err());
+}

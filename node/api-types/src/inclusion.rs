@@ -68,7 +68,7 @@ impl InclusionProof {
             index: path.index,
             count: path.count,
             outcome,
-            path: hex::encode(bytes),
+            path: const_hex::encode(bytes),
             receipt_page: None,
         }
     }
@@ -83,7 +83,8 @@ impl InclusionProof {
     /// The page of receipts, if the block of this header contains it.
     pub fn proven_receipt_page(&self, header: &Header) -> Option<SignedTransaction> {
         let page = self.receipt_page.as_ref()?;
-        let signed = SignedTransaction::decode(&hex::decode(&page.transaction).ok()?).ok()?;
+        let signed =
+            SignedTransaction::decode(&ledger::text::from_hex(&page.transaction).ok()?).ok()?;
         let signed = signed.claim();
         let root = decode_path(page.index, self.count, &page.path)?.root(signed.id(), page.outcome);
         (root == Some(header.transactions_root)).then(|| signed.clone())
@@ -91,7 +92,7 @@ impl InclusionProof {
 }
 
 fn decode_path(index: u32, count: u32, digits: &str) -> Option<TransactionPath> {
-    let bytes = hex::decode(digits).ok()?;
+    let bytes = ledger::text::from_hex(digits).ok()?;
     let (siblings, rest) = bytes.as_chunks();
     rest.is_empty().then(|| TransactionPath {
         index,

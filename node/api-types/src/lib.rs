@@ -267,8 +267,8 @@ impl SpaceRecord {
     pub fn new(key: &[u8], record: entries::Record) -> Self {
         Self {
             key: String::from_utf8_lossy(key).into_owned(),
-            key_hex: hex::encode(key),
-            value_hex: hex::encode(&record.value),
+            key_hex: const_hex::encode(key),
+            value_hex: const_hex::encode(&record.value),
             value: String::from_utf8(record.value).ok(),
             version: record.version,
             writer: record.writer,

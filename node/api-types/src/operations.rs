@@ -93,7 +93,7 @@ impl From<&[u8]> for RecordKey {
     fn from(key: &[u8]) -> Self {
         Self {
             key: String::from_utf8_lossy(key).into_owned(),
-            key_hex: Some(hex::encode(key)),
+            key_hex: Some(const_hex::encode(key)),
         }
     }
 }
@@ -124,7 +124,7 @@ impl From<&transaction::Operation> for Operation {
             } => Self::Put {
                 space,
                 key: key.as_slice().into(),
-                value_hex: Some(hex::encode(&value)),
+                value_hex: Some(const_hex::encode(&value)),
                 value: String::from_utf8(value).ok(),
                 if_version: expected,
             },
@@ -186,13 +186,13 @@ impl TransactionContent {
             sender: transaction.account(),
             nonce: transaction.nonce,
             operations: transaction.operations.iter().map(Operation::from).collect(),
-            transaction: hex::encode(legacy::encode_transaction(version, signed)),
+            transaction: const_hex::encode(legacy::encode_transaction(version, signed)),
         }
     }
 
     /// The transaction itself. `None` if it cannot be decoded.
     pub fn signed(&self) -> Option<SignedTransaction> {
-        let bytes = hex::decode(&self.transaction).ok()?;
+        let bytes = ledger::text::from_hex(&self.transaction).ok()?;
         match SignedTransaction::decode(&bytes) {
             Ok(signed) => Some(signed.claim().clone()),
             Err(_) => legacy::decode_transaction(&bytes).ok(),

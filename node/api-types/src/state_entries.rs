@@ -73,7 +73,7 @@ pub fn decode_entry(key: &Key, value: &[u8]) -> Value {
         Key::Record { .. } => decoded::<Record>(value).map(|r| {
             json!({
                 "value": String::from_utf8(r.value.clone()).ok(),
-                "value_hex": hex::encode(&r.value),
+                "value_hex": const_hex::encode(&r.value),
                 "version": r.version,
                 "writer": r.writer,
                 "written_at": r.written_at,
@@ -87,5 +87,5 @@ pub fn decode_entry(key: &Key, value: &[u8]) -> Value {
         | Key::Pictures
         | Key::Impersonator => None,
     };
-    content.unwrap_or_else(|| json!({"hex": hex::encode(value)}))
+    content.unwrap_or_else(|| json!({"hex": const_hex::encode(value)}))
 }

@@ -51,7 +51,7 @@ impl BlockProofs {
                 && let (Ok(position), Some(page)) = (u32::try_from(at), all.get(at))
             {
                 page_positions.insert(index, position);
-                let encode = || hex::encode(codec::encode(page));
+                let encode = || const_hex::encode(codec::encode(page));
                 pages.entry(position).or_insert_with(encode);
             }
         }

@@ -82,7 +82,7 @@ pub(super) fn list(node: &dyn NodeView, call: &Call) -> ApiResult<RecordRange> {
         space,
         records,
         next: next.map(|key| String::from_utf8_lossy(key).into_owned()),
-        next_hex: next.map(hex::encode),
+        next_hex: next.map(const_hex::encode),
         complete: false,
         state_proof,
     }))

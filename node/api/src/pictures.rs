@@ -97,7 +97,7 @@ fn page_of(
 }
 
 fn encoded(signed: &SignedTransaction) -> String {
-    hex::encode(codec::encode(signed))
+    const_hex::encode(codec::encode(signed))
 }
 
 fn parts(picture: &Picture, reports: &[SignedTransaction]) -> Result<Vec<PicturePart>, ApiError> {

@@ -332,7 +332,7 @@ impl<'a> ProofChecker<'a> {
                 return unproven("it has no proof");
             };
             let state = self.certified_state(state_proof)?;
-            let proof = hex::decode(text).map_err(|e| self.invalid(&e))?;
+            let proof = ledger::text::from_hex(text).map_err(|e| self.invalid(&e))?;
             verify(&state, &proof).map_err(|e| self.invalid(&e))
         };
         let proven = self.accept(proven())?;

@@ -163,7 +163,7 @@ const fn completeness(is_complete: bool, verified: bool) -> &'static str {
 }
 
 fn key_of(record: &SpaceRecord) -> Vec<u8> {
-    hex::decode(&record.key_hex).unwrap_or_default()
+    ledger::text::from_hex(&record.key_hex).unwrap_or_default()
 }
 
 fn row(record: &SpaceRecord) -> [String; 4] {
