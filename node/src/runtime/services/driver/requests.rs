@@ -9,11 +9,12 @@ use crate::{
 use ledger::{
     block::{Block, CommittedBlock},
     certificate::Certificate,
-    hash::{BlockHash, Domain, TxId, hash},
+    hash::{BlockHash, ChainId, Domain, TxId, hash},
     transaction::{SignedTransaction, VerifiedTransaction, verify_batch},
 };
 use node_network::{Fetched, NetworkInput, RequestId, Wanted};
 use p2p::{Fault, Payload, Peer, Request, Response};
+use rayon::iter::{IntoParallelRefIterator, ParallelIterator};
 use std::{sync::Arc, time::Duration};
 use tokio::time::{sleep, timeout};
 
@@ -93,9 +94,7 @@ impl NetworkDriver {
                 Fetched::Bodies(verified)
             }
             (_, Response::Blocks(blocks)) => {
-                // Only the blocks before the first invalid one can be used.
-                let blocks =
-                    Vec::from_iter(blocks.iter().map_while(|one| self.verify_block(peer, one)));
+                let blocks = self.verify_blocks(peer, &blocks);
                 self.prefetch(blocks.iter().flat_map(|(block, _)| &block.transactions));
                 Fetched::Blocks(blocks)
             }
@@ -103,15 +102,14 @@ impl NetworkDriver {
         }
     }
 
-    /// The outcomes are dropped: this node computes them when it executes the block.
-    fn verify_block(&self, peer: Peer, payload: &Payload) -> Option<(Arc<Block>, Certificate)> {
-        // The certificate covers only the header, so the body must match the header.
-        let Ok(committed) = CommittedBlock::decode(&payload.0).ok()?.verify_body() else {
+    /// Verifies blocks on all cores, and returns those before the first invalid one.
+    fn verify_blocks(&self, peer: Peer, payloads: &[Payload]) -> Vec<(Arc<Block>, Certificate)> {
+        let verify = |payload| verify_block(payload, &self.chain_id);
+        let verdicts: Vec<_> = payloads.par_iter().map(verify).collect();
+        if let Some(Err(InvalidBlock::WrongBody)) = verdicts.iter().find(|one| one.is_err()) {
             self.network.penalize(peer, Fault::WrongContent);
-            return None;
-        };
-        let block = committed.block.verify_transactions(&self.chain_id).ok()?;
-        Some((Arc::new(block), committed.certificate))
+        }
+        verdicts.into_iter().map_while(Result::ok).collect()
     }
 
     /// Reads what the first transactions name from disk, so that the replica need not wait for it.
@@ -137,4 +135,22 @@ impl NetworkDriver {
             self.step(NetworkInput::EnvelopesHandled(block));
         }
     }
+}
+
+enum InvalidBlock {
+    /// The certificate covers only the header, so the body must match the header.
+    WrongBody,
+    Other,
+}
+
+/// The outcomes are dropped: this node computes them when it executes the block.
+fn verify_block(
+    payload: &Payload,
+    chain: &ChainId,
+) -> Result<(Arc<Block>, Certificate), InvalidBlock> {
+    let claim = CommittedBlock::decode(&payload.0).map_err(|_| InvalidBlock::Other)?;
+    let committed = claim.verify_body().map_err(|_| InvalidBlock::WrongBody)?;
+    let block = committed.block.verify_transactions(chain);
+    let block = block.map_err(|_| InvalidBlock::Other)?;
+    Ok((Arc::new(block), committed.certificate))
 }
