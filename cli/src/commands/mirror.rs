@@ -222,6 +222,7 @@ fn follow(context: &Context, database: &str, args: &MirrorArgs) -> Result {
                 )
             })
         }
+        MirrorProgress::Indexing => out.tell("building the indexes"),
         MirrorProgress::NotFilled(why) => out.note(&format!("warning: cannot fill a gap: {why}")),
         MirrorProgress::Waiting(why) => out.note(&format!("warning: {why}; trying again")),
         // With --once the summary warns, if the gap is still there.

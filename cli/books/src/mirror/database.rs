@@ -8,12 +8,16 @@ use std::{fmt::Display, ops::RangeInclusive};
 /// The code of an error that a database has reported.
 pub const DATABASE_CODE: &str = "database";
 
-pub(super) trait Database {
+pub(super) trait Database: Send {
     /// The schema of the tables, as a name in SQL.
     fn schema(&self) -> &str;
     fn batch(&mut self, sql: &str) -> Result;
     /// Runs before the tables are created or extended.
     fn prepare(&mut self, _is_new: bool) -> Result {
+        Ok(())
+    }
+    /// Runs before indexes are built from many rows, outside a transaction.
+    fn prepare_sorting(&mut self) -> Result {
         Ok(())
     }
     fn has_table(&mut self, table: &Table) -> Result<bool>;

@@ -17,6 +17,7 @@ mod sqlite;
 mod state_rows;
 mod tables;
 mod verify;
+mod writer;
 
 pub use cursor::{HistoryGap, Lacking, UnlinkedRows};
 pub use verify::{RowDifference, Verdict, verify};
@@ -24,11 +25,9 @@ pub use verify::{RowDifference, Verdict, verify};
 use client::{Error, ErrorKind, Result, Retry};
 use database::{ALL, Database};
 use filling::GapFiller;
-use history_rows::HistoryRows;
 use ledger::{
-    block::{CommittedBlock, Header},
+    block::Header,
     hash::Address,
-    movement::BlockMovements,
     state::{State, tree::Tree},
 };
 use recovery::{
@@ -39,17 +38,13 @@ use std::{
     collections::BTreeMap,
     time::{Duration, Instant},
 };
-use tables::{CURSOR, Field, GAPS, HISTORY, NAMES, Table, TableRow};
+use tables::{CURSOR, Field, NAMES};
+use writer::Writer;
 
-/// While the mirror is behind, it commits this often. Each commit writes the changed accounts and
-/// pages of the indexes once.
-const COMMIT_INTERVAL: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// How long a mirror that is to end waits for a node.
 const ONCE_PATIENCE: Duration = Duration::from_secs(10);
-/// So many rows of the state are written at once. A value has up to 64 KiB.
-const STATE_ROWS_MAX: usize = 2_000;
 
 /// What a mirror reports while it runs.
 #[derive(Debug)]
@@ -64,6 +59,8 @@ pub enum MirrorProgress<'a> {
     Filled(&'a [HistoryGap]),
     /// The source has blocks of a gap, but they could not be used.
     NotFilled(&'a Error),
+    /// The first copy is complete, and the indexes of its history are being built.
+    Indexing,
     /// The nodes have begun to fail, or fail for a new reason. The mirror tries again.
     Waiting(&'a Error),
 }
@@ -71,6 +68,7 @@ pub enum MirrorProgress<'a> {
 pub struct Mirror {
     database: Box<dyn Database>,
     walk: Walk,
+    lacks_indexes: bool,
 }
 
 impl Mirror {
@@ -87,6 +85,7 @@ impl Mirror {
             false => None,
         };
         schema::prepare(&mut *database)?;
+        let lacks_indexes = schema::lacks_indexes(&mut *database)?;
         let mut has_strays = false;
         let tree = state_rows::load_tree(&mut *database, &mut |_, _| has_strays = true)?;
         database.end(true)?;
@@ -104,7 +103,11 @@ impl Mirror {
             .transpose()
             .map_err(|why| Error::failed("newer_format", why.to_string()))?;
         let walk = Walk::new(trust, tip).map_err(with_advice)?;
-        let mut mirror = Self { database, walk };
+        let mut mirror = Self {
+            database,
+            walk,
+            lacks_indexes,
+        };
         mirror.gaps().map(|_| mirror)
     }
 
@@ -162,8 +165,11 @@ impl Mirror {
         loop {
             let mut attempt = || {
                 let reached = source.reached(&self.walk)?;
-                if once && *end.get_or_insert(reached) <= self.walk.height() {
-                    return Ok(None);
+                if *end.get_or_insert(reached) <= self.walk.height() {
+                    if once {
+                        return Ok(None);
+                    }
+                    self.build_indexes(report)?;
                 }
                 match self.advance(source, report)? {
                     false if reached > self.walk.height() => {
@@ -179,7 +185,7 @@ impl Mirror {
             let error = match attempt() {
                 Ok(None) => {
                     while filler.step(self, source, report)? {}
-                    return Ok(());
+                    return self.build_indexes(report);
                 }
                 Ok(Some(_)) => {
                     failing_since = None;
@@ -217,6 +223,15 @@ impl Mirror {
         }
     }
 
+    fn build_indexes(&mut self, report: &dyn Fn(MirrorProgress<'_>)) -> Result {
+        if self.lacks_indexes {
+            report(MirrorProgress::Indexing);
+            schema::build_indexes(&mut *self.database)?;
+            self.lacks_indexes = false;
+        }
+        Ok(())
+    }
+
     /// Makes one transaction of the database. Returns false if the source has nothing new.
     fn advance(
         &mut self,
@@ -249,133 +264,5 @@ fn with_advice(error: Error) -> Error {
             "the tables have blocks that this chain lacks: keep them as the record of these, and mirror into a new database",
         ),
         _ => error,
-    }
-}
-
-/// One transaction of the database. It begins with its first row.
-struct Writer<'a> {
-    database: &'a mut dyn Database,
-    before: Option<Tip>,
-    has_begun: bool,
-    rows: HistoryRows,
-}
-
-impl Writer<'_> {
-    /// Commits what `write` has written, unless it fails. The tables must be at the tip of `walk`.
-    fn transaction<T>(
-        database: &mut dyn Database,
-        walk: &Walk,
-        write: impl FnOnce(&mut Writer<'_>) -> Result<T>,
-    ) -> Result<T> {
-        let mut writer = Writer {
-            database,
-            before: walk.tip.clone(),
-            has_begun: false,
-            rows: HistoryRows::default(),
-        };
-        let result = write(&mut writer).and_then(|value| writer.end(true).map(|()| value));
-        // If this fails, too, the database has ended the transaction by itself.
-        result.inspect_err(|_| drop(writer.end(false)))
-    }
-
-    fn end(&mut self, commits: bool) -> Result {
-        if self.has_begun {
-            if commits {
-                self.flush()?;
-            }
-            self.database.end(commits)?;
-            self.has_begun = false;
-        }
-        Ok(())
-    }
-
-    fn add(&mut self, block: &CommittedBlock, movements: Option<&BlockMovements>) -> Result {
-        self.rows.add(block, movements);
-        if self.rows.is_full() {
-            self.flush()?;
-        }
-        Ok(())
-    }
-
-    fn write(&mut self, walk: &mut Walk, source: &mut ChainSource<'_>) -> Result<Vec<HistoryGap>> {
-        let (started, mut gaps, first) = (Instant::now(), Vec::new(), walk.height());
-        while let Some(skipped) =
-            walk.step(source, &mut |block, movements| self.add(block, movements))?
-        {
-            gaps.extend(HistoryGap::left_by(&skipped));
-            if started.elapsed() > COMMIT_INTERVAL || source.reached(walk)? <= walk.height() {
-                break;
-            }
-        }
-        let Some(tip) = walk.tip.as_ref().filter(|_| walk.height() > first) else {
-            return Ok(gaps);
-        };
-        self.flush()?;
-        let is_next = |gap: &HistoryGap| gap.from == first.next() && gap.lacks == Lacking::Blocks;
-        if let Some(before) = self.before.as_ref().filter(|_| gaps.iter().any(is_next)) {
-            let last = &before.block.header;
-            cursor::check_not_undone(self.database, &Field::hex(last.hash()), last.height)?;
-        }
-        self.write_state(tip.state.tree())?;
-        self.database
-            .put(&GAPS, &Vec::from_iter(gaps.iter().map(HistoryGap::row)))?;
-        self.database.put(&CURSOR, &[cursor::row_of(&tip.block)])?;
-        Ok(gaps)
-    }
-
-    fn flush(&mut self) -> Result {
-        if !self.has_begun {
-            self.database.begin(true)?;
-            self.has_begun = true;
-            let found = cursor::read(self.database)?;
-            if found.map(|block| block.header)
-                != self.before.as_ref().map(|tip| tip.block.header.clone())
-            {
-                return Err(Error::failed(
-                    "already_running",
-                    "another mirror writes to this database",
-                )
-                .help("run only one for each database"));
-            }
-        }
-        let rows = std::mem::take(&mut self.rows).tables;
-        let mut filled = HISTORY
-            .into_iter()
-            .zip(rows)
-            .filter(|(_, rows)| !rows.is_empty());
-        filled.try_for_each(|(table, rows)| self.database.put(table, &rows))
-    }
-
-    fn write_state(&mut self, tree: &Tree) -> Result {
-        let before = self
-            .before
-            .as_ref()
-            .map(|tip| tip.state.tree().clone())
-            .unwrap_or_default();
-        let rows_of = |(old, new): (Tree, Tree)| {
-            let rows = old.changes(&new).filter_map(|change| {
-                let entry = change.new.or(change.old)?;
-                Some((
-                    state_rows::row_of(entry.key, entry.value),
-                    change.new.is_some(),
-                ))
-            });
-            rows.collect::<Vec<_>>()
-        };
-        let mut changes = before.differing_parts(tree).flat_map(rows_of).peekable();
-        while changes.peek().is_some() {
-            let mut batches: BTreeMap<(&str, bool), (&Table, Vec<TableRow>)> = BTreeMap::new();
-            for ((table, row), exists) in changes.by_ref().take(STATE_ROWS_MAX) {
-                let batch = batches.entry((table.name, exists));
-                batch.or_insert((table, Vec::new())).1.push(row);
-            }
-            for ((_, exists), (table, rows)) in batches {
-                match exists {
-                    true => self.database.put(table, &rows)?,
-                    false => self.database.delete(table, &rows)?,
-                }
-            }
-        }
-        Ok(())
     }
 }

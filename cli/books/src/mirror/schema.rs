@@ -2,20 +2,18 @@
 //!
 //! A new mirror begins with the original tables, too, so all mirrors have one layout. The extension
 //! keeps the format: the added columns are null before protocol 11, where the earlier release stops.
+//!
+//! The history of a new mirror gets its secondary indexes after the first copy. Sorting all rows once
+//! is several times as fast as inserting each at a random position.
 
 use super::{
     database::Database,
-    tables::{self, ADDED_COLUMNS, CURSOR, NAMES, RECORDS},
+    tables::{
+        self, ADDED_COLUMNS, CURSOR, HISTORY, Index, NAMES, RECORDS, SORTED_COLUMNS, UNINDEXED,
+    },
 };
 use client::Result;
 use ledger::reference::{SPACE, UNIT_KEY};
-
-/// The original indexes of these columns leave out nulls, so `ORDER BY` cannot use them.
-const SORTED_COLUMNS: [(&str, &str); 3] = [
-    ("accounts", "balance"),
-    ("blocks", "time"),
-    ("movements", "time"),
-];
 
 /// Needs a transaction that writes.
 pub(super) fn prepare(database: &mut dyn Database) -> Result {
@@ -31,7 +29,57 @@ pub(super) fn prepare(database: &mut dyn Database) -> Result {
             .map_err(|error| error.help(help))?;
     }
     let help = "this release adds to the tables: run it once as their owner, and rename anything of yours that is in the way";
-    extend(database).map_err(|error| error.help(help))
+    extend(database).map_err(|error| error.help(help))?;
+    if is_new {
+        for index in history_indexes() {
+            drop_index(database, &index)?;
+        }
+        database.create(&UNINDEXED)?;
+    }
+    Ok(())
+}
+
+pub(super) fn lacks_indexes(database: &mut dyn Database) -> Result<bool> {
+    database.has_table(&UNINDEXED)
+}
+
+/// Builds the indexes that a new mirror has left out, unless another process has done so.
+pub(super) fn build_indexes(database: &mut dyn Database) -> Result {
+    database.prepare_sorting()?;
+    database.begin(true)?;
+    let mut build = || {
+        if !lacks_indexes(database)? {
+            return Ok(());
+        }
+        for index in history_indexes() {
+            database.batch(&index.definition())?;
+        }
+        database.batch(&format!(
+            "DROP TABLE {}.{}",
+            database.schema(),
+            UNINDEXED.name
+        ))
+    };
+    let built = build();
+    let ended = database.end(built.is_ok());
+    built.and(ended)
+}
+
+fn history_indexes() -> impl Iterator<Item = Index> {
+    let original = HISTORY
+        .into_iter()
+        .flat_map(|table| table.indexes.iter().map(|columns| (table.name, *columns)));
+    let all = original.chain(ADDED_COLUMNS);
+    all.map(|(table, columns)| Index { table, columns })
+}
+
+fn drop_index(database: &mut dyn Database, index: &Index) -> Result {
+    let sql = format!(
+        "DROP INDEX IF EXISTS {}.{}",
+        database.schema(),
+        index.name()
+    );
+    database.batch(&sql)
 }
 
 pub(super) fn is_extended(database: &mut dyn Database) -> Result<bool> {
@@ -40,17 +88,15 @@ pub(super) fn is_extended(database: &mut dyn Database) -> Result<bool> {
 
 fn extend(database: &mut dyn Database) -> Result {
     let schema = database.schema().to_owned();
-    for (table, column) in ADDED_COLUMNS {
-        database.batch(&format!(
-            "ALTER TABLE {schema}.{table} ADD {column} TEXT; \
-             CREATE INDEX {table}_by_{column} ON {table} ({column}) WHERE {column} IS NOT NULL"
-        ))?;
+    for (table, columns) in ADDED_COLUMNS {
+        database.batch(&format!("ALTER TABLE {schema}.{table} ADD {columns} TEXT"))?;
+        database.batch(&Index { table, columns }.definition())?;
     }
-    for (table, column) in SORTED_COLUMNS {
-        database.batch(&format!(
-            "DROP INDEX IF EXISTS {schema}.{table}_by_{column}; \
-             CREATE INDEX {table}_by_{column} ON {table} ({column})"
-        ))?;
+    // The earlier release left nulls out of these indexes, too.
+    for (table, columns) in SORTED_COLUMNS {
+        let index = Index { table, columns };
+        drop_index(database, &index)?;
+        database.batch(&index.definition())?;
     }
     let [symbol, decimals] = ["symbol", "decimals"].map(|name| database.json_member(name));
     database.batch(&format!(

@@ -63,6 +63,14 @@ pub(super) static UNDONE: Table = Table {
     indexes: &[],
     json_of: None,
 };
+/// Exists, without rows, while the indexes of the history wait for the end of the first copy.
+pub(super) static UNINDEXED: Table = Table {
+    name: "tintype_unindexed",
+    columns: &[("height", Count)],
+    key_columns: 1,
+    indexes: &[],
+    json_of: None,
+};
 pub(super) static GAPS: Table = Table {
     name: "gaps",
     columns: &[
@@ -267,11 +275,12 @@ impl Table {
             "CREATE TABLE {name} ({columns}, PRIMARY KEY ({})){options};",
             self.key_list()
         );
-        for index in self.indexes {
-            let first = index.split(',').next().unwrap_or_default();
-            sql += &format!(
-                "CREATE INDEX {name}_by_{first} ON {name} ({index}) WHERE {first} IS NOT NULL;"
-            );
+        for columns in self.indexes {
+            sql += &Index {
+                table: name,
+                columns,
+            }
+            .definition();
         }
         sql
     }
@@ -288,6 +297,42 @@ impl Table {
         );
         format!(
             "INSERT INTO {schema}.{name} ({columns}) {source} ON CONFLICT ({key}) DO UPDATE SET {updates}"
+        )
+    }
+}
+
+/// A secondary index.
+pub(super) struct Index {
+    pub table: &'static str,
+    pub columns: &'static str,
+}
+
+/// Their indexes include nulls, because `ORDER BY` could not use them otherwise.
+pub(super) const SORTED_COLUMNS: [(&str, &str); 3] = [
+    ("accounts", "balance"),
+    ("blocks", "time"),
+    ("movements", "time"),
+];
+
+impl Index {
+    fn first_column(&self) -> &str {
+        self.columns.split(',').next().unwrap_or_default()
+    }
+
+    pub fn name(&self) -> String {
+        format!("{}_by_{}", self.table, self.first_column())
+    }
+
+    pub fn definition(&self) -> String {
+        let Self { table, columns } = *self;
+        let rows = if SORTED_COLUMNS.contains(&(table, columns)) {
+            String::new()
+        } else {
+            format!(" WHERE {} IS NOT NULL", self.first_column())
+        };
+        format!(
+            "CREATE INDEX IF NOT EXISTS {} ON {table} ({columns}){rows};",
+            self.name()
         )
     }
 }

@@ -99,6 +99,15 @@ impl Database for Sqlite {
         self.run(|connection| connection.execute_batch(sql))
     }
 
+    fn prepare_sorting(&mut self) -> Result {
+        // The disk of the usual folder for temporary files may be much smaller than the mirror.
+        self.run(|connection| {
+            let folder = connection.path().and_then(|file| Path::new(file).parent());
+            let folder = folder.and_then(Path::to_str).unwrap_or_default();
+            connection.pragma_update(None, "temp_store_directory", folder)
+        })
+    }
+
     fn has_table(&mut self, table: &Table) -> Result<bool> {
         self.run(|connection| connection.table_exists(None, table.name))
     }
