@@ -108,7 +108,8 @@ pub(super) fn details_with_facts(
     let receipts = Receipt::all_in(&block.block.transactions, indexes);
     let mut details = Vec::from_iter(details);
     TransactionDetail::derive_all(&mut details, receipts);
-    add_movements(node, block, &mut details);
+    let movements = node.movements(&block.block.header);
+    add_movements(block, movements.as_ref(), &mut details);
     details
 }
 
@@ -126,13 +127,12 @@ pub(super) fn movements_of(
 
 /// Gives the transactions of a block their movements.
 pub(super) fn add_movements(
-    node: &dyn NodeView,
     block: &CommittedBlock,
+    stored: Option<&BlockMovements>,
     all: &mut [TransactionDetail],
 ) {
-    let stored = node.movements(&block.block.header);
     for detail in all {
-        let its = movements_of(block, stored.as_ref(), detail.index);
+        let its = movements_of(block, stored, detail.index);
         detail.facts.set_movements(its);
     }
 }

@@ -158,7 +158,7 @@ pub trait Backend: Send + Sync + 'static {
     /// The times in which this node has seen validators absent.
     fn outages(&self) -> Outages;
     /// Returns a receiver for all events from now on.
-    fn subscribe(&self) -> broadcast::Receiver<Event>;
+    fn subscribe(&self) -> broadcast::Receiver<Arc<Event>>;
     /// What came before the block log of a restored chain.
     fn past(&self) -> Option<&Past>;
     /// Where the transaction at this position failed, if it did and the node remembers it.

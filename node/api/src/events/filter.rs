@@ -9,13 +9,23 @@ use crate::{
 };
 use ledger::{
     block::CommittedBlock,
+    movement::BlockMovements,
     state::{block_subjects, entries::Key, failed_calls, legacy::transaction_id},
     units::Height,
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::OnceLock,
+    time::Duration,
 };
+use tokio::time::Instant;
+
+/// While its filter selects nothing, a client gets a block without transactions this often. So it
+/// can continue from there, even if the node then removes old blocks.
+const POSITION_INTERVAL: Duration = Duration::from_secs(5);
+/// The same in blocks, for a fast chain and for a stream that catches up. A node that keeps fewer
+/// than four times as many sends them more often.
+const POSITION_INTERVAL_BLOCKS: u64 = 100;
 
 /// A block in which any number of filters can look up their transactions.
 pub(super) struct IndexedBlock {
@@ -24,9 +34,11 @@ pub(super) struct IndexedBlock {
     positions: BTreeMap<Key, Vec<u32>>,
     reports: u64,
     /// How many earlier blocks the node had when it read this one.
-    pub kept_blocks: u64,
+    kept_blocks: u64,
     /// Made by the first stream that sends a proof.
     proofs: OnceLock<BlockProofs>,
+    /// Read by the first stream that sends details.
+    movements: OnceLock<Option<BlockMovements>>,
 }
 
 impl IndexedBlock {
@@ -45,7 +57,12 @@ impl IndexedBlock {
             positions,
             reports,
             proofs: OnceLock::new(),
+            movements: OnceLock::new(),
         }
+    }
+
+    pub(super) const fn height(&self) -> Height {
+        self.committed.block.header.height
     }
 
     /// Roughly the memory that it takes, with its tree.
@@ -109,7 +126,9 @@ impl IndexedBlock {
         let mut details = Vec::from_iter(selected.iter().filter_map(|at| detail(committed, *at)));
         event.receipts = Receipt::all_in(&committed.block.transactions, selected);
         TransactionDetail::derive_all(&mut details, event.receipts.clone());
-        add_movements(node, committed, &mut details);
+        let read = || node.movements(&committed.block.header);
+        let movements = self.movements.get_or_init(read);
+        add_movements(committed, movements.as_ref(), &mut details);
         if has_proof {
             self.add_proofs(&mut details);
         }
@@ -178,5 +197,36 @@ impl Filter {
             positions.extend(block.about(&failed_calls(space)));
         }
         positions
+    }
+}
+
+/// The blocks that a filter has left out since its last event.
+#[derive(Clone, Copy)]
+pub(super) struct QuietBlocks {
+    first: Height,
+    /// From then on, the newest block is sent even if the filter selects nothing of it.
+    position_due: Instant,
+}
+
+impl QuietBlocks {
+    pub(super) fn at_opening(first: Height) -> Self {
+        Self {
+            first,
+            position_due: Instant::now(),
+        }
+    }
+
+    pub(super) fn after_event(first: Height) -> Self {
+        Self {
+            first,
+            position_due: Instant::now() + POSITION_INTERVAL,
+        }
+    }
+
+    /// Whether to send a block of which the filter selects nothing.
+    pub(super) fn needs_position(&self, block: &IndexedBlock, newest: Height) -> bool {
+        let count = block.height().next().0.saturating_sub(self.first.0);
+        let is_due = count >= block.kept_blocks / 4 || self.position_due <= Instant::now();
+        count >= POSITION_INTERVAL_BLOCKS || block.height() == newest && is_due
     }
 }

@@ -1,6 +1,7 @@
 //! What all streams need of the newest blocks, prepared once.
 
 use super::filter::IndexedBlock;
+use crate::{Api, error::ApiError, handle::BlockName, past};
 use axum::body::Bytes;
 use ledger::units::Height;
 use std::{
@@ -16,7 +17,7 @@ const BYTES_MAX: usize = 32 << 20;
 /// Each part is made by the first stream that needs it.
 #[derive(Default)]
 pub(super) struct SharedBlock {
-    pub indexed: OnceCell<Arc<IndexedBlock>>,
+    indexed: OnceCell<Arc<IndexedBlock>>,
     /// The event of the streams without details.
     pub plain: OnceLock<Option<Bytes>>,
     /// The same event with its header and certificate.
@@ -50,8 +51,12 @@ impl RecentBlocks {
     }
 
     pub(super) fn get(self: &Arc<Self>, height: Height) -> Arc<SharedBlock> {
+        self.get_among(Arc::strong_count(self), height)
+    }
+
+    pub(super) fn get_among(&self, streams: usize, height: Height) -> Arc<SharedBlock> {
         // A single stream reads each block once, so kept blocks would only fill `BYTES_MAX`.
-        if Arc::strong_count(self) == 1 {
+        if streams == 1 {
             *self.lock() = Kept::default();
             return Arc::default();
         }
@@ -59,6 +64,29 @@ impl RecentBlocks {
         let block = Arc::clone(&kept.blocks.entry(height).or_default().0);
         kept.trim();
         block
+    }
+
+    /// Reads the block of `shared` from the log, unless another stream has done so.
+    pub(super) async fn index(
+        &self,
+        api: &Api,
+        height: Height,
+        shared: &SharedBlock,
+    ) -> Result<Arc<IndexedBlock>, ApiError> {
+        let read = async || {
+            // A stream without matching blocks would otherwise read as fast as it can.
+            let _permit = api.limits.replays.acquire().await;
+            let indexed = api.read(move |node| {
+                let block = past::block(node, &BlockName::Height(height))?;
+                let earliest = node.chain()?.searched_from().unwrap_or(height);
+                let block = IndexedBlock::new(block, earliest);
+                Ok((block.bytes(), block))
+            });
+            let (bytes, block) = indexed.await?;
+            self.add_bytes(height, bytes);
+            Ok(Arc::new(block))
+        };
+        shared.indexed.get_or_try_init(read).await.cloned()
     }
 
     /// Counts a part that has been made.
@@ -74,10 +102,10 @@ impl RecentBlocks {
 
 /// Only the streams hold the blocks, so a node without streams keeps none.
 #[derive(Default)]
-pub(crate) struct SharedByStreams(Mutex<Weak<RecentBlocks>>);
+pub(super) struct SharedBlocks(Mutex<Weak<RecentBlocks>>);
 
-impl SharedByStreams {
-    pub(super) fn recent_blocks(&self) -> Arc<RecentBlocks> {
+impl SharedBlocks {
+    pub(super) fn get(&self) -> Arc<RecentBlocks> {
         let mut weak = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let blocks = weak.upgrade().unwrap_or_default();
         *weak = Arc::downgrade(&blocks);
@@ -91,8 +119,8 @@ mod tests {
 
     #[test]
     fn blocks_are_kept_only_while_several_streams_share_them() {
-        let streams = SharedByStreams::default();
-        let (first, second) = (streams.recent_blocks(), streams.recent_blocks());
+        let streams = SharedBlocks::default();
+        let (first, second) = (streams.get(), streams.get());
         let height = Height::default();
         assert!(Arc::ptr_eq(&first.get(height), &second.get(height)));
 

@@ -14,6 +14,7 @@ mod pages;
 mod pictures;
 mod reading;
 mod socket;
+mod streams;
 mod submitting;
 mod tokens;
 

@@ -38,7 +38,7 @@ const HEIGHT: u64 = 3;
 struct Node {
     _folder: TempDir,
     services: Arc<Services>,
-    events: broadcast::Receiver<Event>,
+    events: broadcast::Receiver<Arc<Event>>,
     peer: Peer,
     _networks: [(Network, mpsc::Receiver<p2p::Event>); 2],
 }
@@ -141,8 +141,8 @@ impl Node {
     fn alarms(&mut self) -> Vec<String> {
         let mut alarms = Vec::new();
         while let Ok(event) = self.events.try_recv() {
-            if let Event::Alarm(alarm) = event {
-                alarms.push(alarm.alarm);
+            if let Event::Alarm(alarm) = &*event {
+                alarms.push(alarm.alarm.clone());
             }
         }
         alarms

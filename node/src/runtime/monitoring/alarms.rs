@@ -11,7 +11,7 @@ use ledger::{
 };
 use std::{
     collections::HashMap,
-    sync::Mutex,
+    sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
 use tokio::sync::broadcast;
@@ -24,7 +24,7 @@ const REMEMBERED_MAX: usize = 1024;
 pub struct Alarms {
     own: Address,
     names: Mutex<ValidatorNames>,
-    events: broadcast::Sender<Event>,
+    events: broadcast::Sender<Arc<Event>>,
     /// How many alarms were reported, by their name.
     totals: Mutex<HashMap<&'static str, u64>>,
     recent: Mutex<RecentAlarms>,
@@ -35,7 +35,7 @@ pub struct Alarms {
 }
 
 impl Alarms {
-    pub fn new(own: &PublicKey, genesis: &Genesis, events: broadcast::Sender<Event>) -> Self {
+    pub fn new(own: &PublicKey, genesis: &Genesis, events: broadcast::Sender<Arc<Event>>) -> Self {
         Self {
             own: own.address(),
             names: Mutex::new(ValidatorNames::of_genesis(genesis)),
@@ -66,7 +66,7 @@ impl Alarms {
         let who = self.name_of(&subject);
         tracing::error!(who, alarm = alarm.name(), "ALARM: {alarm}");
         // Nobody may be listening.
-        let _ = self.events.send(Event::Alarm(alarm.into()));
+        let _ = self.events.send(Arc::new(Event::Alarm(alarm.into())));
     }
 
     /// Reports the end of an outage. The validator's next one is reported at once.
@@ -82,14 +82,14 @@ impl Alarms {
         let message =
             format!("validator {who} {end}, after an absence from height {from} to {height}");
         tracing::info!(who, alarm = "validator_back", "{message}");
-        let _ = self.events.send(Event::Alarm(api_types::Alarm {
+        let _ = self.events.send(Arc::new(Event::Alarm(api_types::Alarm {
             alarm: "validator_back".into(),
             height,
             message,
             own_root: None,
             other_root: None,
             subject: address.to_string(),
-        }));
+        })));
     }
 
     /// How many alarms were reported, for each name.

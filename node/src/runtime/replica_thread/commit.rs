@@ -86,7 +86,7 @@ pub fn settle_transactions(published: &PublishedBlock, intake: &Intake, instrume
 }
 
 /// Subscribers ask for the block as soon as they get its event.
-pub fn announce(published: &PublishedBlock, events: &broadcast::Sender<Event>) {
+pub fn announce(published: &PublishedBlock, events: &broadcast::Sender<Arc<Event>>) {
     let block = &published.block;
     let ids = published.executed.outcomes.iter().map(|(id, _)| *id);
     let reports = block.transactions.iter().filter(|t| t.is_made_by_node());
@@ -95,7 +95,7 @@ pub fn announce(published: &PublishedBlock, events: &broadcast::Sender<Event>) {
         ..BlockEvent::new(&block.header, published.certificate.round, ids.collect())
     };
     event.derive_facts();
-    let _ = events.send(Event::Block(event));
+    let _ = events.send(Arc::new(Event::Block(event)));
 }
 
 /// If a validator has attested another root, the published state is kept for a comparison.

@@ -355,7 +355,7 @@ fn start_snapshots(
     (store, last): (Store, Option<LoadedSnapshot>),
     dir: &NodeDir,
     config: &Config,
-    events: &Sender<Event>,
+    events: &Sender<Arc<Event>>,
     jobs: &Jobs,
 ) -> Result<(Arc<SnapshotService>, JoinHandle<()>), NodeError> {
     SnapshotService::start(store, dir, config.snapshots, last, events.clone(), jobs)
@@ -382,7 +382,7 @@ fn open_monitor(
     (dir, config, folder): (&NodeDir, &Config, &FolderState),
     id: &Identity,
     chain: &ChainView,
-    events: &Sender<Event>,
+    events: &Sender<Arc<Event>>,
     jobs: Jobs,
 ) -> Monitor {
     let own = id.public_key.address();

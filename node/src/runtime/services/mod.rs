@@ -57,7 +57,7 @@ pub struct Services {
     pub signer: Option<Arc<crate::signer::SignerLink>>,
     /// `None` if this node follows the whole chain.
     pub spaces: Option<Spaces>,
-    pub events: broadcast::Sender<Event>,
+    pub events: broadcast::Sender<Arc<Event>>,
     pub replica: ReplicaHandle,
     pub peers: Peers,
     pub monitor: Monitor,

@@ -6,7 +6,7 @@ use crate::{
 };
 use ledger::{light::LightBlock, units::Height};
 use std::{
-    sync::Mutex,
+    sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
 use tokio::sync::broadcast;
@@ -22,11 +22,11 @@ pub struct SyncStatus {
     origin: Mutex<Option<Origin>>,
     /// The first block of a restored chain, with the signatures that this node passes on.
     relayed_first_block: Mutex<Option<LightBlock>>,
-    events: broadcast::Sender<Event>,
+    events: broadcast::Sender<Arc<Event>>,
 }
 
 impl SyncStatus {
-    pub fn new(events: broadcast::Sender<Event>) -> Self {
+    pub fn new(events: broadcast::Sender<Arc<Event>>) -> Self {
         Self {
             syncing: Mutex::default(),
             fetched: Mutex::default(),
@@ -59,7 +59,9 @@ impl SyncStatus {
         }
         *syncing = progress.map(|progress| Syncing::new(syncing.take(), progress, now));
         if let Some(syncing) = &*syncing {
-            let _ = self.events.send(Event::Sync(syncing.progress_at(now)));
+            let _ = self
+                .events
+                .send(Arc::new(Event::Sync(syncing.progress_at(now))));
         }
     }
 

@@ -94,7 +94,7 @@ pub struct SnapshotService {
     old_states: OldStates,
     keys: KeySaver,
     scratch: Option<&'static ScratchFolder>,
-    events: broadcast::Sender<Event>,
+    events: broadcast::Sender<Arc<Event>>,
     /// Whether an early snapshot was requested since the start.
     has_taken_early: AtomicBool,
     skipped_total: AtomicU64,
@@ -137,7 +137,7 @@ impl SnapshotService {
         dir: &NodeDir,
         limits: Limits,
         loaded: Option<LoadedSnapshot>,
-        events: broadcast::Sender<Event>,
+        events: broadcast::Sender<Arc<Event>>,
         jobs: &Jobs,
     ) -> std::io::Result<(Arc<Self>, JoinHandle<()>)> {
         let written_file = dir.snapshots().join("written.json");
@@ -439,7 +439,7 @@ impl SnapshotService {
         let cause = written.as_ref().err().cloned();
         *lock(&self.failed) = cause.map(|cause| FailedSnapshot { height, cause });
         match &written {
-            Ok(info) => drop(self.events.send(Event::Snapshot(info.clone()))),
+            Ok(info) => drop(self.events.send(Arc::new(Event::Snapshot(info.clone())))),
             // This may free the room that the next one needs.
             Err(_) => self.retain(true),
         }

@@ -174,7 +174,7 @@ fn store_and_publish(
         );
     }
     let info = snapshot_info(&manifest, bytes);
-    let _ = services.events.send(Event::Snapshot(info));
+    let _ = services.events.send(Arc::new(Event::Snapshot(info)));
     Ok(())
 }
 

@@ -24,7 +24,7 @@ use ledger::{
     validators::ValidatorSet,
 };
 use node_folder::past::Past;
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 use tokio::sync::broadcast;
 
 impl Backend for FakeNode {
@@ -102,7 +102,7 @@ impl Backend for FakeNode {
         Outages::default()
     }
 
-    fn subscribe(&self) -> broadcast::Receiver<Event> {
+    fn subscribe(&self) -> broadcast::Receiver<Arc<Event>> {
         self.events.subscribe()
     }
 }

@@ -18,7 +18,7 @@ use ledger::{
 use std::{
     collections::BTreeMap,
     slice,
-    sync::{Mutex, MutexGuard},
+    sync::{Arc, Mutex, MutexGuard},
 };
 use tokio::sync::{broadcast, watch};
 
@@ -29,7 +29,7 @@ pub struct FakeNode {
     pub validator: SecretKey,
     pub alice: SecretKey,
     inner: Mutex<Inner>,
-    pub events: broadcast::Sender<Event>,
+    pub events: broadcast::Sender<Arc<Event>>,
     /// Number of clients that started to wait for a transaction.
     waits: watch::Sender<u64>,
     /// Number of blocks made. Waiting clients check their transaction when it changes.
@@ -179,7 +179,7 @@ impl FakeNode {
         let header = &committed.block.header;
         let ids = executed.outcomes.iter().map(|(id, _)| *id).collect();
         let event = BlockEvent::new(header, header.round, ids);
-        let _ = self.events.send(Event::Block(event));
+        let _ = self.events.send(Arc::new(Event::Block(event)));
         committed
     }
 }

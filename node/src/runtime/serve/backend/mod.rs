@@ -30,6 +30,7 @@ use ledger::{
     state::{FailedOperation, State},
     units::{Height, TimestampMs},
 };
+use std::sync::Arc;
 use tokio::sync::broadcast;
 
 /// The answer of a node that has no state yet.
@@ -144,7 +145,7 @@ impl Backend for Services {
         self.monitor.absence.outages()
     }
 
-    fn subscribe(&self) -> broadcast::Receiver<Event> {
+    fn subscribe(&self) -> broadcast::Receiver<Arc<Event>> {
         self.events.subscribe()
     }
 }
