@@ -6,7 +6,8 @@
 
 use super::{
     feed::Feed,
-    filter::{Filter, IndexedBlock, QuietBlocks},
+    filter::{Filter, QuietBlocks},
+    indexed_block::IndexedBlock,
     recent::RecentBlocks,
 };
 use crate::{Api, tasks, types::Event};
@@ -18,7 +19,7 @@ use tokio::sync::{
 };
 
 pub(super) enum Wakeup {
-    /// The first block that the client gets, from the stream's next height on.
+    /// The first block that the client may get, from the stream's next height on.
     Wanted(Arc<IndexedBlock>),
     /// The stream must read the blocks up to this height itself.
     Behind(Height),
@@ -35,7 +36,7 @@ impl Waiter {
     fn wants(&self, block: &IndexedBlock) -> bool {
         let height = block.height();
         self.next <= height
-            && (self.filter.select(block).is_some() || self.quiet.needs_position(block, height))
+            && (self.filter.may_select(block) || self.quiet.needs_position(block, height))
     }
 }
 

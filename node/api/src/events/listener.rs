@@ -3,7 +3,8 @@
 use super::{
     dispatcher::{Dispatcher, Wakeup},
     feed::Feed,
-    filter::{Filter, IndexedBlock, QuietBlocks},
+    filter::{Filter, QuietBlocks},
+    indexed_block::IndexedBlock,
     recent::{RecentBlocks, SharedBlock},
     text,
 };
@@ -190,12 +191,14 @@ impl Listener {
         shared: Arc<SharedBlock>,
     ) -> Result<Option<Bytes>, ApiError> {
         let (has_details, has_proof) = (self.filter.has_details(), self.filter.query.proof);
+        let is_quick = block.is_quick(&selected);
+        if has_details && has_proof {
+            block.prepare_proofs(&self.api).await?;
+        }
         let recent = Arc::clone(&self.recent);
-        let _permit = self.api.limits.replays.acquire().await;
-        let encoded = self.api.read(move |node| {
+        let make = move || {
             if has_details {
-                let event = block.event(node, &selected, has_proof);
-                return Ok(text::encode(&types::Event::Block(event)));
+                return text::encode(&types::Event::Block(block.event(&selected, has_proof)));
             }
             let encode = || {
                 let event = types::Event::Block(block.summary(&selected, has_proof));
@@ -206,9 +209,14 @@ impl Listener {
             } else {
                 &shared.plain
             };
-            Ok(text.get_or_init(encode).clone())
-        });
-        encoded.await
+            text.get_or_init(encode).clone()
+        };
+        // On a busy host, each handover to a thread waits for the scheduler twice.
+        if is_quick {
+            return Ok(make());
+        }
+        let _permit = self.api.limits.replays.acquire().await;
+        self.api.blocking(move |_| Ok(make())).await
     }
 
     /// Makes a large event count against the memory of all streams.

@@ -12,6 +12,7 @@
 mod dispatcher;
 mod feed;
 mod filter;
+mod indexed_block;
 mod listener;
 mod recent;
 mod text;

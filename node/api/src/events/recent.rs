@@ -1,7 +1,7 @@
 //! What all streams need of the newest blocks, prepared once.
 
-use super::filter::IndexedBlock;
-use crate::{Api, error::ApiError, handle::BlockName, past};
+use super::indexed_block::IndexedBlock;
+use crate::{Api, error::ApiError};
 use axum::body::Bytes;
 use ledger::units::Height;
 use std::{
@@ -76,14 +76,10 @@ impl RecentBlocks {
         let read = async || {
             // A stream without matching blocks would otherwise read as fast as it can.
             let _permit = api.limits.replays.acquire().await;
-            let indexed = api.read(move |node| {
-                let block = past::block(node, &BlockName::Height(height))?;
-                let earliest = node.chain()?.searched_from().unwrap_or(height);
-                let block = IndexedBlock::new(block, earliest);
-                Ok((block.bytes(), block))
-            });
-            let (bytes, block) = indexed.await?;
-            self.add_bytes(height, bytes);
+            let block = api
+                .read(move |node| IndexedBlock::read(node, height))
+                .await?;
+            self.add_bytes(height, block.bytes());
             Ok(Arc::new(block))
         };
         shared.indexed.get_or_try_init(read).await.cloned()
