@@ -142,6 +142,29 @@ class Creation(Books):
         self.mirror("new.sqlite")
         self.assert_has(self.program("mirror verify new.sqlite"), ok=True)
 
+    def test_an_interrupted_first_copy_gets_its_indexes_later(self):
+        def schema(database):
+            with closing(sqlite3.connect(self.program.folder / database)) as sql:
+                return dict(sql.execute("SELECT name, sql FROM sqlite_master"))
+
+        self.mirror("at_once.sqlite")
+        genesis = json.loads((self.program.folder / "testnet/genesis.json").read_text())
+        self.program.write("other.json", genesis | {"chain_name": "other"})
+        self.mirror("interrupted.sqlite --from testnet/node0 --genesis other.json", 4)
+        self.assertIn("tintype_unindexed", schema("interrupted.sqlite"))
+        self.assertNotIn("transactions_by_id", schema("interrupted.sqlite"))
+        self.assertIn("transactions_by_id", schema("at_once.sqlite"))
+        following = self.program.spawn("mirror interrupted.sqlite")
+        eventually("the schema is complete", lambda: schema("interrupted.sqlite") == schema("at_once.sqlite"))
+        stop(following)
+
+    def test_an_index_of_the_user_with_one_of_our_names_is_kept(self):
+        with closing(sqlite3.connect(self.program.folder / "taken.sqlite")) as sql:
+            sql.executescript("CREATE TABLE mine (id); CREATE UNIQUE INDEX transactions_by_id ON mine (id)")
+            self.assertEqual(self.mirror("taken.sqlite", 1)["error"]["code"], "database")
+            indexes = sql.execute("SELECT tbl_name FROM sqlite_master WHERE name = 'transactions_by_id'")
+            self.assertEqual(indexes.fetchall(), [("mine",)])
+
     def test_an_edited_amount_does_not_pass_while_the_nodes_are_down(self):
         program, line = self.program, "mirror verify edited.sqlite"
         program("tx transfer alice bob 5")

@@ -7,13 +7,15 @@
 //! is several times as fast as inserting each at a random position.
 
 use super::{
-    database::Database,
+    database::{DATABASE_CODE, Database},
     tables::{
         self, ADDED_COLUMNS, CURSOR, HISTORY, Index, NAMES, RECORDS, SORTED_COLUMNS, UNINDEXED,
     },
 };
 use client::Result;
 use ledger::reference::{SPACE, UNIT_KEY};
+
+const INDEXING_HELP: &str = "the tables lack some indexes: run it again as their owner, and without a limit on the time of a statement";
 
 /// Needs a transaction that writes.
 pub(super) fn prepare(database: &mut dyn Database) -> Result {
@@ -43,26 +45,29 @@ pub(super) fn lacks_indexes(database: &mut dyn Database) -> Result<bool> {
     database.has_table(&UNINDEXED)
 }
 
-/// Builds the indexes that a new mirror has left out, unless another process has done so.
+/// Builds the indexes that a new mirror has left out. Each has its own transaction, so that an
+/// interruption loses only one, and SQLite's log never holds them all.
 pub(super) fn build_indexes(database: &mut dyn Database) -> Result {
     database.prepare_sorting()?;
-    database.begin(true)?;
-    let mut build = || {
-        if !lacks_indexes(database)? {
-            return Ok(());
-        }
-        for index in history_indexes() {
-            database.batch(&index.definition())?;
-        }
-        database.batch(&format!(
-            "DROP TABLE {}.{}",
-            database.schema(),
-            UNINDEXED.name
-        ))
-    };
-    let built = build();
-    let ended = database.end(built.is_ok());
-    built.and(ended)
+    let finish = format!(
+        "DROP TABLE IF EXISTS {}.{}",
+        database.schema(),
+        UNINDEXED.name
+    );
+    let creates = history_indexes().map(|index| index.definition_unless_built());
+    for statement in creates.chain([finish]) {
+        database.begin(true)?;
+        let built = database.batch(&statement);
+        let ended = database.end(built.is_ok());
+        built.and(ended).map_err(|error| {
+            if error.code == DATABASE_CODE {
+                error.help(INDEXING_HELP)
+            } else {
+                error
+            }
+        })?;
+    }
+    Ok(())
 }
 
 fn history_indexes() -> impl Iterator<Item = Index> {

@@ -324,16 +324,21 @@ impl Index {
     }
 
     pub fn definition(&self) -> String {
+        format!("CREATE INDEX {}", self.name_and_rows())
+    }
+
+    pub fn definition_unless_built(&self) -> String {
+        format!("CREATE INDEX IF NOT EXISTS {}", self.name_and_rows())
+    }
+
+    fn name_and_rows(&self) -> String {
         let Self { table, columns } = *self;
         let rows = if SORTED_COLUMNS.contains(&(table, columns)) {
             String::new()
         } else {
             format!(" WHERE {} IS NOT NULL", self.first_column())
         };
-        format!(
-            "CREATE INDEX IF NOT EXISTS {} ON {table} ({columns}){rows};",
-            self.name()
-        )
+        format!("{} ON {table} ({columns}){rows};", self.name())
     }
 }
 
