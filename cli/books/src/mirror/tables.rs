@@ -301,13 +301,13 @@ impl Table {
     }
 }
 
-/// A secondary index.
+/// An index besides the primary key. `columns` is a list in SQL, such as `space, key`.
 pub(super) struct Index {
     pub table: &'static str,
     pub columns: &'static str,
 }
 
-/// Their indexes include nulls, because `ORDER BY` could not use them otherwise.
+/// The indexes of these columns include nulls, because `ORDER BY` could not use them otherwise.
 pub(super) const SORTED_COLUMNS: [(&str, &str); 3] = [
     ("accounts", "balance"),
     ("blocks", "time"),

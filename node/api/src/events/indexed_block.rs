@@ -23,7 +23,8 @@ use std::{
 };
 use tokio::sync::OnceCell;
 
-/// About ten transfers, whose event takes some 0.1 ms.
+/// An event with at most this many bytes of transactions, about ten transfers, is made on the
+/// connection's own thread.
 const QUICK_BYTES_MAX: usize = 2 << 10;
 
 /// A block in which any number of filters can look up their transactions.
@@ -79,7 +80,7 @@ impl IndexedBlock {
         self.proofs.get_or_try_init(build).await.map(drop)
     }
 
-    /// Whether making the event of these transactions takes less than handing it to a thread.
+    /// Whether making the event of these transactions takes less time than handing it to a thread.
     pub(super) fn is_quick(&self, selected: &[u32]) -> bool {
         let bytes: usize = selected.iter().map(|at| self.sizes[*at as usize]).sum();
         bytes <= QUICK_BYTES_MAX && !self.has_receipts(selected)
