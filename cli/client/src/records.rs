@@ -7,6 +7,7 @@ use ledger::{
     state::{key_order::KeyRange, tree::Place},
     units::Height,
 };
+use std::thread;
 
 /// The number of records per request.
 const PAGE_RECORDS: &str = "limit=1000";
@@ -94,28 +95,48 @@ pub fn visit_records(
     let path = paths::space(space) + &query(height, &["proof=true"]);
     let (found, mut verified) = checker.get_verified::<Space>(&path, space)?;
     let state_proof = found.state_proof;
-    let mut after = None;
-    loop {
-        let (page, proven) = get_page(checker, client, space, state_proof.height, after.as_ref())?;
+    let fetch = |after| get_page(client, space, state_proof.height, after);
+    let mut visit = |page: Records, after: Option<Place>| {
         let state = |proof: &StateProof| (proof.height, proof.state_root);
+        let proven = checker.verify_state(
+            WantedState::At(state_proof.height),
+            &page.state_proof,
+            |state, proof| state.records(space, after.as_ref(), proof),
+        )?;
         if state(&page.state_proof) != state(&state_proof) {
             return Err(checker.invalid_answer("its pages belong to different states"));
         }
         verified &= proven.is_some();
-        let next = proven.as_ref().map_or(page.next_after, |p| p.next_after);
-        on_page(match proven {
-            Some(proven) => proven_records(checker, proven, &page.records)?,
-            None => page.records,
-        })?;
-        // Places must increase from page to page. Otherwise a faulty node could keep this loop running forever.
-        match next {
-            Some(next) if after.is_some_and(|after| next <= after) => {
-                let message = "the node returned the pages out of order";
-                return Err(Error::failed("bad_answer", message));
+        let (records, next) = match proven.map(Verified::into_value) {
+            Some(proven) => {
+                let next = proven.next_after;
+                (proven_records(checker, proven, &page.records)?, next)
             }
-            Some(next) => after = Some(next),
-            None => break,
+            None => (page.records, page.next_after),
+        };
+        on_page(records).map(|()| next)
+    };
+    let (mut page, mut after) = (fetch(None)?, None);
+    loop {
+        // The node prepares and compresses the next page while this one is verified.
+        let claimed = page.next_after;
+        let (next, ahead) = thread::scope(|scope| {
+            let ahead = claimed.and_then(|_| {
+                let request = || fetch(claimed);
+                thread::Builder::new().spawn_scoped(scope, request).ok()
+            });
+            (visit(page, after), ahead.and_then(|one| one.join().ok()))
+        });
+        let Some(next) = next? else { break };
+        // Places must increase from page to page. Otherwise a faulty node could keep this loop running forever.
+        if after.is_some_and(|after| next <= after) {
+            let message = "the node returned the pages out of order";
+            return Err(Error::failed("bad_answer", message));
         }
+        after = Some(next);
+        page = ahead
+            .filter(|_| claimed == after)
+            .unwrap_or_else(|| fetch(after))?;
     }
     Ok(ListEnd {
         next: None,
@@ -147,23 +168,9 @@ fn proven_records(
     Ok(records)
 }
 
-/// Requests a page of records. Returns it as the node sent it, and as its proof shows it.
-fn get_page(
-    checker: &ProofChecker<'_>,
-    client: &Client,
-    space: &str,
-    height: Height,
-    after: Option<&Place>,
-) -> Result<(Records, Option<RecordsPage>)> {
+fn get_page(client: &Client, space: &str, height: Height, after: Option<Place>) -> Result<Records> {
     let after_text = after.map(|place| format!("after={place}"));
     let mut parts = vec!["proof=true", PAGE_RECORDS];
     parts.extend(after_text.as_deref());
-    let path = paths::records(space) + &query(Some(height.0), &parts);
-    let page: Records = client.get(&path)?;
-    let proven = checker.verify_state(
-        WantedState::At(height),
-        &page.state_proof,
-        |state, proof| state.records(space, after, proof),
-    )?;
-    Ok((page, proven.map(Verified::into_value)))
+    client.get(&(paths::records(space) + &query(Some(height.0), &parts)))
 }
