@@ -6,11 +6,12 @@ use crate::{
     nodes::context::Context,
 };
 use clap::Args;
+use ledger::hash::Address;
 use recovery::archive::completeness::Completeness;
 
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct CompletenessArgs {
-    /// Fail with exit code 4 if anything is missing, even a node's report or a pending transaction
+    /// Fail with exit code 4 if anything is missing, even a validator's report or a pending transaction
     #[arg(long, overrides_with = "allow_incomplete")]
     pub require_complete: bool,
     /// Continue although committed blocks are missing, or damage may hide some
@@ -24,7 +25,14 @@ impl CompletenessArgs {
     /// # Errors
     /// `incomplete` if committed data is missing, or anything with `--require-complete`.
     pub fn check(self, context: &Context, found: &Completeness) -> Result<bool> {
-        let gaps = found.gaps(|nodes| Names::of(&context.dir).list(nodes));
+        let list = |nodes: &[Address]| Names::of(&context.dir).list(nodes);
+        if !found.silent_followers.is_empty() {
+            let silent = list(&Vec::from_iter(found.silent_followers.clone()));
+            context.out.note(&format!(
+                "note: followers that had left or were down have not reported what was pending with them: {silent}"
+            ));
+        }
+        let gaps = found.gaps(list);
         if gaps.is_empty() {
             return Ok(true);
         }

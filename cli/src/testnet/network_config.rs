@@ -80,7 +80,7 @@ pub fn allow_origins(nodes: &[LocalNode], origins: &[String]) -> Result {
 }
 
 /// Tells each node where the APIs of all nodes are, so that its page can ask them.
-fn write_nodes(configs: &[(LocalNode, Config)]) -> Result {
+fn write_nodes(configs: &[(LocalNode, Config)], layout: &Layout) -> Result {
     let node = |(member, config): &(LocalNode, Config)| {
         let http = configured_ports(config)?.http;
         Some(NetworkNode {
@@ -89,6 +89,7 @@ fn write_nodes(configs: &[(LocalNode, Config)]) -> Result {
             public_key: member.dir.key().ok().map(|key| key.public_key()),
             address: None,
             connected: None,
+            sentry: layout.sentry_of(&member.name).map(Into::into),
         })
     };
     let nodes: Vec<NetworkNode> = configs.iter().filter_map(node).collect();
@@ -116,7 +117,7 @@ pub fn update_peers(testnet: &Testnet) -> Result<Vec<String>> {
     }
     let former = former_nodes(testnet)?;
     let former = Vec::from_iter(former.values().map(peer_id));
-    write_nodes(&configs)?;
+    write_nodes(&configs, &layout)?;
     for (node, mut config) in configs {
         let ids = known.values().map(|(id, _)| id).chain(&former);
         let is_in_testnet = |peer: &String| ids.clone().any(|id| peer.ends_with(id.as_str()));

@@ -216,7 +216,7 @@ impl Picture {
     }
 
     /// The nodes that were expected to report and are not validators, and from which nothing has come.
-    fn absent_others(&self) -> Vec<Address> {
+    pub fn absent_others(&self) -> Vec<Address> {
         let others = self.reports.iter().filter(|report| !report.is_validator);
         let absent = others.filter(|report| report.pages.is_empty());
         absent.map(|report| report.node).collect()

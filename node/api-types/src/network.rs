@@ -34,6 +34,9 @@ pub struct NetworkNode {
     /// Whether this node is connected to the other one. `None` if it does not know.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connected: Option<bool>,
+    /// The name of its only peer, if it is a validator of a testnet with sentries.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sentry: Option<String>,
 }
 
 /// Figures of the last hour.

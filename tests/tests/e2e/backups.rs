@@ -33,12 +33,19 @@ fn every_command_says_whether_an_archive_is_complete() {
         }
         height
     };
-    let whole = eventually("all nodes have reported", || {
-        let picture = net.ok(&format!("picture show {}", take()));
-        (picture["complete"] == true)
-            .then(|| number(&picture, "height"))
-            .ok_or(picture.to_string())
-    });
+    let complete_with = |reports: usize| {
+        eventually("all nodes have reported", || {
+            let picture = net.ok(&format!("picture show {}", take()));
+            (picture["complete"] == true && picture["parts"].as_array().unwrap().len() == reports)
+                .then(|| number(&picture, "height"))
+                .ok_or(picture.to_string())
+        })
+    };
+    // The chain still expects the report of a follower that has left.
+    net.ok("testnet add newcomer");
+    complete_with(5);
+    net.ok("testnet remove newcomer");
+    let whole = complete_with(4);
     let reports = commands(whole).map(|line| net.ok(&format!("{line} --require-complete")));
     assert!(
         reports.iter().all(|report| report["complete"] == true),

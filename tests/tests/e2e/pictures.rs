@@ -74,27 +74,28 @@ fn pictures_name_the_nodes_that_have_not_reported() {
         picture["complete"] == true
     });
 
-    // So it does with a node that is not a validator, if it has reported before.
+    // A follower that has left is named, but the picture is complete without it.
     net.ok("testnet add");
     wait_for_picture(&net, "a picture has a report of node4", |picture| {
         picture["complete"] == true && array(picture, "parts").len() == 5
     });
-    net.ok("testnet kill node4");
-    let without = wait_for_picture(&net, "a picture reports node4 as missing", |picture| {
-        picture["missing"] == json!(["node4"])
+    net.ok("testnet remove node4");
+    let without = wait_for_picture(&net, "a picture has no report of node4", |picture| {
+        picture["complete"] == true && array(picture, "silent_followers").len() == 1
     });
     let height = number(&without, "height");
     wait_for_picture(&net, "there is a later picture", |picture| {
         number(picture, "height") > height
     });
     let earlier = net.ok(&format!("picture show {height}"));
-    assert_eq!(earlier["missing"], json!(["node4"]), "{earlier}");
+    assert_eq!(earlier["missing"], json!([]), "{earlier}");
+    assert_eq!(earlier["silent_followers"], without["silent_followers"]);
     assert_eq!(earlier["verified"], true, "{earlier}");
     let list = net.ok("picture list");
     let listed = json!({
         "height": height,
         "waiting": array(&earlier, "waiting").len(),
-        "missing": ["node4"],
+        "missing": [],
     });
     assert!(array(&list, "pictures").contains(&listed), "{list}");
     load.finish();

@@ -23,8 +23,10 @@ pub struct Completeness {
     pub listed: u64,
     /// Those that are not there, with as much of their ids as is known.
     pub unknown: BTreeMap<TxIdPrefix, String>,
-    /// The nodes that had not reported.
+    /// The nodes that had not reported, without the silent followers.
     pub missing: BTreeSet<Address>,
+    /// Followers that had sent nothing. They may have left, so they are not a gap.
+    pub silent_followers: BTreeSet<Address>,
     /// Pending transactions and votes that cannot be read, and have no intact copy.
     pub damage: Vec<String>,
     /// Blocks that cannot be read and have no intact copy, and damage that may hide later ones.
@@ -61,7 +63,11 @@ impl Completeness {
                 .iter()
                 .map(|prefix| (*prefix, prefix.to_string())),
         );
-        self.missing.extend(picture.missing());
+        let silent = picture.picture.absent_others();
+        let missing = picture.missing().into_iter();
+        self.missing
+            .extend(missing.filter(|node| !silent.contains(node)));
+        self.silent_followers.extend(silent);
     }
 
     /// Records that another source has this transaction.

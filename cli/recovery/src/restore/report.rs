@@ -64,6 +64,8 @@ pub struct RestoreReport {
     unknown: Vec<String>,
     /// The nodes that had not reported. Transactions that waited only there are unknown.
     missing: Vec<Address>,
+    /// Followers that had left or were down. They do not make the sources incomplete.
+    silent_followers: Vec<Address>,
     lapsed_approvals: Vec<LapsedApproval>,
     /// Whether a genesis or a trusted block verified the sources.
     trusted: bool,
@@ -129,6 +131,7 @@ impl RestoreReport {
             transactions: outcomes.clone(),
             unknown: completeness.unknown.values().cloned().collect(),
             missing: completeness.missing.iter().copied().collect(),
+            silent_followers: completeness.silent_followers.iter().copied().collect(),
             trusted: !matches!(recovery.trust, Trust::SelfSigned),
             known_until: last.height,
         })

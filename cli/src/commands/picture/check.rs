@@ -25,6 +25,8 @@ struct PictureCheckReport {
     height: Height,
     /// The nodes that had not reported. Transactions that waited only there are unknown.
     missing: Vec<Address>,
+    /// Followers that had left or were down. They do not make the archive incomplete.
+    silent_followers: Vec<Address>,
     /// The number of transactions that waited.
     waiting: u64,
     /// How many of them the archive has only by their ids. Nodes had dropped them before the export, or a malicious node has invented them.
@@ -74,6 +76,7 @@ pub(super) fn run(
         supply_at_genesis,
         height: recovery.snapshot_height,
         missing: found.missing.into_iter().collect(),
+        silent_followers: found.silent_followers.into_iter().collect(),
         waiting: found.listed,
         unknown,
         supply,

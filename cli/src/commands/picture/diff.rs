@@ -51,7 +51,8 @@ pub(super) fn run(
         in_blocks.extend(block.transactions);
     }
     let names = Names::of(&context.dir);
-    let missing = before.missing.iter().chain(&after.missing);
+    let missing = [&before, &after].map(|picture| picture.missing_and_silent().0);
+    let missing = missing.iter().flatten();
     let missing = missing.map(|node| name(&names, node)).collect();
     let still_waiting: BTreeSet<TxId> = after.waiting.into_iter().collect();
     let (committed, others): (Vec<TxId>, Vec<TxId>) = before

@@ -288,6 +288,7 @@ mod tests {
             complete: false,
             open_until: None,
             missing: vec!["<b>".into()],
+            silent_followers: Vec::new(),
             waiting: vec!["id".into(); 3],
             parts: (0..nodes).map(part).collect(),
             in_flight: vec![ShownFlight {

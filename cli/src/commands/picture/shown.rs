@@ -32,6 +32,8 @@ pub(super) struct ShownPicture {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub open_until: Option<Height>,
     pub missing: Vec<String>,
+    /// Followers that have sent nothing. They may have left, so the picture is complete without them.
+    pub silent_followers: Vec<String>,
     pub waiting: Vec<String>,
     pub parts: Vec<ShownPart>,
     pub in_flight: Vec<ShownFlight>,
@@ -79,12 +81,14 @@ impl ShownPicture {
         parts.sort_by(|a, b| a.node.cmp(&b.node));
         let mut in_flight: Vec<ShownFlight> = picture.in_flight.iter().map(flight).collect();
         in_flight.sort_by(|a, b| (&a.from, &a.to).cmp(&(&b.from, &b.to)));
+        let (missing, silent) = picture.missing_and_silent();
         Self {
             height: picture.height,
             root,
-            complete: picture.complete,
+            complete: missing.is_empty(),
             open_until: None,
-            missing: picture.missing.iter().map(name).collect(),
+            missing: missing.iter().map(name).collect(),
+            silent_followers: silent.iter().map(name).collect(),
             waiting: ids(&picture.waiting),
             parts,
             in_flight,
@@ -125,7 +129,11 @@ impl ShownPicture {
 
     pub fn text(&self, names: &Names) -> String {
         let complete = match self.missing.as_slice() {
-            [] => "yes: all nodes have reported".to_owned(),
+            [] if self.silent_followers.is_empty() => "yes: all nodes have reported".to_owned(),
+            [] => format!(
+                "yes: all validators have reported. Followers that had left or were down: {}",
+                short_names(&self.silent_followers)
+            ),
             missing => {
                 let missing = short_names(missing);
                 match self.open_until {

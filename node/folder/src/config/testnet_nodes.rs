@@ -115,6 +115,7 @@ impl Listed {
             public_key: remote.public_key,
             address: None,
             connected: None,
+            sentry: None,
         }));
         Self {
             nodes: Arc::new(nodes),
@@ -160,6 +161,7 @@ mod tests {
             public_key: None,
             address: None,
             connected: None,
+            sentry: None,
         };
         write_testnet_nodes(&dir.testnet_file(), &[node]).unwrap();
         let testnet = TestnetNodes::new(&dir);

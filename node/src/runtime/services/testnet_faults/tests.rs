@@ -17,6 +17,7 @@ fn nodes() -> [NetworkNode; 4] {
         public_key: Some(SecretKey::from_seed([name.as_bytes()[0]; 32]).public_key()),
         address: None,
         connected: None,
+        sentry: None,
     })
 }
 
