@@ -44,6 +44,6 @@ function draw(summary) {
 }
 
 await page.open();
-listenToTop();
+listenToTop(() => page.reload());
 listenToDrops(() => page.context.redraw());
 watch(throttle(draw));

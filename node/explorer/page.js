@@ -9,13 +9,15 @@ import { h, render } from './lib/element.js';
 import { Names } from './lib/names.js';
 import { link, parse } from './lib/routes.js';
 import { headline } from './network/headline.js';
+import { anyNews, noNews, whoAnswers } from './network/news.js';
 import { Samples } from './network/samples.js';
+import { REQUEST_MS } from './network/survey.js';
 import { failure, notFound, oldChain, otherChain, wentBack } from './views/messages.js';
 import { now } from './views/now.js';
 import { heading } from './views/parts.js';
 import { needsToken } from './views/token.js';
 
-/** A view that shows the newest state is loaded again at most this often. */
+/** A view is loaded again at most this often. */
 const RELOAD_MS = 1000;
 /** A view that has loaded its content is drawn again at most this often. */
 const REDRAW_MS = 900;
@@ -24,13 +26,7 @@ const SLOW_MS = 300;
 /** The last views whose `local` is kept. */
 const LOCALS_MAX = 20;
 
-/** What can change while the chain stands still. @type {(summary: Summary) => string} */
-const newsOf = ({ height, nodes }) => `${height}: ${nodes.map((node) => `${node.height} ${node.waiting}`)}`;
-
-/** @type {(summary: Summary) => string} */
-const answeringIn = ({ nodes }) => `${nodes.filter(({ answers }) => answers).map(({ name }) => name)}`;
-
-/** @typedef {{ data?: any, error?: any }} Loaded what a view has loaded, or why it could not */
+/** @typedef {{ data?: any, error?: any, network?: Summary }} Loaded what a view has loaded or why it could not, and the network at that time */
 
 export class Page {
   #main;
@@ -62,7 +58,8 @@ export class Page {
   #next = null;
   /** @type {Loaded} */
   #loaded = {};
-  #loadedAt = { news: '', answering: '', time: 0 };
+  /** The network when the newest load began, and the time at which that load ended. @type {{ network: Summary | null, time: number }} */
+  #loadedAt = { network: null, time: 0 };
   #drawnAt = 0;
 
   /** @type {(main: HTMLElement, named: string | undefined) => void} */
@@ -78,7 +75,7 @@ export class Page {
       samples: this.#samples,
       local: this.#localOf(location.hash),
       redraw: () => this.#draw(),
-      reload: () => this.#reload(),
+      reload: () => this.reload(),
     };
     this.#next = context;
     const show = (/** @type {Loaded} */ loaded) => {
@@ -122,18 +119,24 @@ export class Page {
     }
     this.#samples.observe(summary);
     this.#openChain();
-    if (isUnlocked) this.#reload();
+    if (isUnlocked) this.reload();
     // A page that loads its content shows little of the news, and drawing a long list again and again would keep the browser busy.
     if (!this.#loaded.data || Date.now() > this.#drawnAt + REDRAW_MS) this.#draw();
-    if (this.#isOld(summary)) this.#reload();
+    if (this.#isOld(summary)) this.reload();
   }
 
-  /** @type {(summary: Summary) => boolean} */
+  /**
+   * Every view is out of date after any news, unless it says otherwise. So is every error: what is
+   * not found now may come with the next block.
+   * @type {(summary: Summary) => boolean}
+   */
   #isOld(summary) {
-    const { route, local } = this.context;
-    if (Date.now() < this.#loadedAt.time + RELOAD_MS) return false;
-    if (local.survey && answeringIn(summary) !== this.#loadedAt.answering) return true;
-    return newsOf(summary) !== this.#loadedAt.news && route.at === undefined && Boolean(this.#views[route.page]?.isLive?.(this.#loaded.data));
+    const [{ route, local }, { data }, { network: then, time }] = [this.context, this.#loaded, this.#loadedAt];
+    const view = this.#views[route.page];
+    if (!view?.load || !then || Date.now() < time + Math.max(RELOAD_MS, REQUEST_MS * (data?.requests ?? 0))) return false;
+    if ((!data || local.survey) && whoAnswers(summary) !== whoAnswers(then)) return true;
+    const newsOf = data && route.at !== undefined ? noNews : (data && view.newsOf) || anyNews;
+    return Boolean(local.survey?.isReused) || newsOf(summary, data) !== newsOf(then, data);
   }
 
   /** Drops all that was loaded before the chain went back. @param {Summary['reset']} reset */
@@ -176,17 +179,24 @@ export class Page {
   async #load(context) {
     const view = this.#views[context.route.page];
     if (!view?.load || !this.#chain || this.#isChainOld || !this.#network) return {};
-    this.#loadedAt = { news: newsOf(this.#network), answering: answeringIn(this.#network), time: Infinity };
-    const result = view.load(this.#complete(context)).then(
-      (data) => ({ data }),
-      (error) => ({ error }),
+    const network = this.#network;
+    const begun = (this.#loadedAt = { network, time: Infinity });
+    // The page draws with `context` meanwhile, which gives it newer summaries.
+    const result = view.load({ ...this.#complete(context) }).then(
+      (data) => ({ data, network }),
+      (error) => ({ error, network }),
     );
-    return result.finally(() => (this.#loadedAt.time = Date.now()));
+    return result.finally(() => (begun.time = Date.now()));
   }
 
-  async #reload() {
+  /** Loads the view that is shown again. */
+  async reload() {
     const { context } = this;
-    const loaded = await this.#load(context);
+    const loading = this.#load(context);
+    const begun = this.#loadedAt;
+    const loaded = await loading;
+    // A load that began later has the newer content, even if it ends first.
+    if (begun !== this.#loadedAt) return;
     // What is shown already stays when the nodes fail for a moment.
     if (context !== this.context || (loaded.error?.code === 'unreachable' && this.#loaded.data)) return;
     this.#loaded = loaded;
@@ -233,7 +243,7 @@ export class Page {
   #content() {
     const view = this.#views[this.context.route.page];
     if (this.#chain?.trust === 'other') return otherChain(this.#chain, this.#named);
-    if (this.#loaded.error) return failure(this.#loaded.error, this.context);
+    if (this.#loaded.error) return failure(this.#loaded.error, this.context, this.#loaded.network);
     if (!view && this.#chain) return notFound();
     if (!view && this.#isIncomplete) return heading('This page is not complete', 'Its node stopped while it was loading. Open the page of another node.');
     if (!view || (view.load && !this.#loaded.data)) return heading('Loading…');

@@ -26,7 +26,8 @@ export function drawTop({ route, chain, network }) {
   document.title = `${document.querySelector('h1')?.textContent ?? ''} · Tintype`;
 }
 
-export function listenToTop() {
+/** @param {() => void} reload repeats the search that is shown */
+export function listenToTop(reload) {
   const form = /** @type {HTMLFormElement} */ (document.querySelector('#search'));
   const skip = /** @type {HTMLElement} */ (document.querySelector('.skip'));
   form.addEventListener('submit', (event) => {
@@ -34,7 +35,8 @@ export function listenToTop() {
     const query = form.query.value.trim();
     if (!query) return;
     form.query.blur();
-    location.hash = link('search', query);
+    if (location.hash === link('search', query)) reload();
+    else location.hash = link('search', query);
   });
   addEventListener('hashchange', () => {
     if (parse(location.hash).page !== 'search') form.reset();

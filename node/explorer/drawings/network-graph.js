@@ -1,12 +1,14 @@
 // The nodes of the network, their links, and what moves between them.
 //
-// A ring means that a validator votes, as the nodes say. Squares are blocks on their way from their
-// proposers, and dots are the votes that came back. All of them were really there.
+// A ring means that a validator votes, as the nodes say. Lines are the connections that the nodes
+// list. Squares are blocks on their way from their proposers, and dots are the votes that came back.
+// They were really there, but their route is a guess: the shortest one along the links.
 
 import { h } from '../lib/element.js';
 import { link } from '../lib/routes.js';
 import { duration, firstOf, shortened } from '../lib/text.js';
 import { isCut, isSlow } from '../network/faults.js';
+import { LINKED_MAX, spread } from '../network/links.js';
 import { colorOf, drawing } from './drawing.js';
 
 /** Without a block for this time, nobody can say who proposes. */
@@ -32,6 +34,8 @@ export function activity(node, { certificate, speed, now, nodeNow, last }) {
       return `${node.condition} ${duration(nodeNow - absence.absent_since)}`;
     case 'lost':
       return 'no answer';
+    case 'isolated':
+      return 'cut off';
     case 'waiting':
       return 'no quorum';
     default:
@@ -57,9 +61,7 @@ export function places(length, width, height, margin) {
   });
 }
 
-/** More nodes are tiles, because their links would cover each other. */
-const LINKED_MAX = 8;
-/** Of more nodes, only the first failing ones are named. */
+/** Of more tiles, only the first failing ones are named. */
 const NAMED_MAX = 20;
 const FAILING_MAX = 6;
 
@@ -90,7 +92,7 @@ function ring(summary, sides, label) {
   return drawing('network-graph', nodes.length > 5 ? 330 : nodes.length > 4 ? 280 : 250, label, (width, height) => {
     const margin = { x: Math.max(radius + (width < 400 ? 82 : 95), width / 2 - 190), y: radius + (nodes.length === 4 ? 8 : 36) };
     const at = places(nodes.length, width, height, margin);
-    const ends = nodes.map((node, index) => ({ ...at[index], name: node.name, isFailing: isFailing(node) }));
+    const ends = summary.nodes.map((node) => ({ ...at[nodes.indexOf(node)], name: node.name, isFailing: isFailing(node) }));
     const outline = (/** @type {NetworkNode[]} */ side) => side.map((node) => at[nodes.indexOf(node)]).map(({ x, y }) => `${x} ${y}`);
     // Labels are outside the ring, where no links are.
     const labelAt = (/** @type {Point} */ { x, y }) => {
@@ -100,8 +102,8 @@ function ring(summary, sides, label) {
     };
     return [
       sides.map((side) => side[0].side !== undefined && h('path', { class: 'side', d: `M${outline(side).join('L')}Z`, 'stroke-width': 2 * radius + 16 })),
-      h('g', null, ends.flatMap((a, index) => ends.slice(index + 1).map((b) => drawLink(summary.faults, a, b)))),
-      h('g', { class: 'movement' }, summary.movement.flatMap((certificate) => movement(certificate, nodes, at))),
+      h('g', null, summary.links.map(({ ends: [a, b], isUp }) => drawLink(summary.faults, ends[a], ends[b], isUp))),
+      h('g', { class: 'movement' }, summary.movement.flatMap((certificate) => movement(certificate, summary, ends))),
       nodes.map((node, index) => drawNode(node, summary, at[index], radius, labelAt(at[index]))),
     ];
   });
@@ -123,27 +125,28 @@ function drawNode(node, summary, { x, y }, radius, label) {
   );
 }
 
-/** The way of a block to the others, and of their votes back. @type {(certificate: any, nodes: NetworkNode[], at: Point[]) => Content[]} */
-function movement({ height, proposer, signers }, nodes, at) {
-  const from = nodes.findIndex(({ address }) => address === proposer);
-  if (from < 0) return [];
-  return nodes.flatMap((node, to) => {
-    const hasVoted = signers.includes(node.address);
+/** The way of a block to the others, and of their votes back. @type {(certificate: any, summary: Summary, at: Point[]) => Content[]} */
+function movement({ height, proposer, signers }, { nodes, links, faults }, at) {
+  const origin = nodes.findIndex(({ address }) => address === proposer);
+  if (origin < 0) return [];
+  const works = (/** @type {import('../network/links.js').Link} */ { ends: [a, b], isUp }) =>
+    isUp && !(isCut(faults, nodes[a].name, nodes[b].name) && isCut(faults, nodes[b].name, nodes[a].name));
+  const steps = spread(links.filter(works), origin);
+  const hops = Math.max(...steps.map(({ hop }) => hop + 1));
+  /** A node that has voted, among this one and those that it forwards to. @type {(index: number) => NetworkNode | undefined} */
+  const voterBehind = (index) =>
+    signers.includes(nodes[index].address) ? nodes[index] : steps.filter(({ from }) => from === index).map(({ to }) => voterBehind(to)).find(Boolean);
+  /** @type {(from: number, to: number, turn: number) => Record<string, string>} */
+  const way = (from, to, turn) => ({ '--from': `${at[from].x}px, ${at[from].y}px`, '--to': `${at[to].x}px, ${at[to].y}px`, '--turn': `${turn}`, '--hops': `${hops}` });
+  return steps.flatMap(({ from, to, hop }) => {
+    const voter = voterBehind(to);
     // The others got the block if they say so.
-    if (to === from || !(hasVoted || node.height >= height)) return [];
-    const way = (a, b) => ({ '--from': `${a.x}px, ${a.y}px`, '--to': `${b.x}px, ${b.y}px` });
-    const block = {
-      key: `${height} to ${node.name}`,
-      class: `block ${colorOf(nodes[from].number)}`,
-      x: -3,
-      y: -3,
-      width: 6,
-      height: 6,
-      rx: 1.5,
-      style: way(at[from], at[to]),
-    };
-    const vote = { key: `${height} from ${node.name}`, class: `vote ${colorOf(node.number)}`, r: 2.6, style: way(at[to], at[from]) };
-    return [h('rect', block), hasVoted && h('circle', vote)];
+    if (!voter && nodes[to].height < height) return [];
+    const square = { x: -3, y: -3, width: 6, height: 6, rx: 1.5, style: way(from, to, hop) };
+    return [
+      h('rect', { key: `${height} to ${nodes[to].name}`, class: `block ${colorOf(nodes[origin].number)}`, ...square }),
+      voter && h('circle', { key: `${height} from ${nodes[to].name}`, class: `vote ${colorOf(voter.number)}`, r: 2.6, style: way(to, from, 2 * hops - 1 - hop) }),
+    ];
   });
 }
 
@@ -165,13 +168,13 @@ function line(kind, from, to) {
 
 /** @typedef {Point & { name: string, isFailing: boolean }} End */
 
-/** @type {(faults: Fault[], a: End, b: End) => Content} */
-function drawLink(faults, a, b) {
+/** @type {(faults: Fault[], a: End, b: End, isUp: boolean) => Content} */
+function drawLink(faults, a, b, isUp) {
   const isBackCut = isCut(faults, b.name, a.name);
   if (isCut(faults, a.name, b.name)) return line(isBackCut ? 'cut' : 'one-way', a, b);
   if (isBackCut) return line('one-way', b, a);
   if (isSlow(faults, a.name, b.name)) return line('slow', a, b);
-  return line(a.isFailing || b.isFailing ? 'broken' : '', a, b);
+  return line(!isUp || a.isFailing || b.isFailing ? 'broken' : '', a, b);
 }
 
 /** @type {(fault: Fault) => Content} */

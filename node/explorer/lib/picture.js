@@ -8,8 +8,9 @@ import { provenEntry } from '../../clients/javascript/src/state.js';
 
 /**
  * What waited at a height. `parts` says how many waited with each node, and `in_flight` what a node had accepted and another did not have yet.
- * `missing` are the nodes without a complete report. `waiting` has the first digits of an id where no report has all of them.
- * @typedef {{ height: number, complete: boolean, missing: string[], waiting: string[], parts: { node: string, waiting: number }[],
+ * `missing` are the nodes without a complete report, except the followers that have sent nothing. The chain expects those for 128 pictures
+ * after they have left, so they are only listed as `silent`. `waiting` has the first digits of an id where no report has all of them.
+ * @typedef {{ height: number, complete: boolean, missing: string[], silent: string[], waiting: string[], parts: { node: string, waiting: number }[],
  *   in_flight: { from: string, to: string, transactions: string[] }[], verified: boolean }} Picture
  */
 
@@ -45,10 +46,17 @@ export async function readPicture(chain, height) {
   const shown = await chain.client.get(`/v1/pictures/${height}?proof=true`);
   const verified = await chain.verified(header, certificate);
   if (!verified || !(await isCertified(shown.certified, height, verified.state_root, proof))) {
-    return { ...shown, waiting: allWaiting(shown), verified: false };
+    return withSilent({ ...shown, waiting: allWaiting(shown), verified: false });
   }
   // From here on, only the reports count, and not what the node says about them.
-  return { ...shown, height, ...(await readReports(shown.certified, shown.reports ?? [])), verified: true };
+  return withSilent({ ...shown, height, ...(await readReports(shown.certified, shown.reports ?? [])), verified: true });
+}
+
+/** As `Picture::missing_and_silent` in node/api-types. @type {(picture: any) => Picture} */
+function withSilent(picture) {
+  const silent = picture.certified.reports.filter(({ is_validator, pages }) => !is_validator && pages.length === 0).map(({ node }) => node);
+  const missing = picture.missing.filter((/** @type {string} */ node) => !silent.includes(node));
+  return { ...picture, complete: missing.length === 0, missing, silent };
 }
 
 /**

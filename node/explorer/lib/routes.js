@@ -54,3 +54,15 @@ export const text = (name) => new TextDecoder().decode(name);
 
 /** The id of the chain that the address names, as in `/#chain=ID` or `/#chain=ID/space/notes`. @type {(hash: string) => string | undefined} */
 export const chainIn = (hash) => /^#\/?chain=([0-9a-f]{64})(?:\/|$)/i.exec(hash)?.[1].toLowerCase();
+
+/**
+ * Replaces the page at `from` by another one, and waits until it has left. Does nothing if somebody
+ * has opened another page in the meantime.
+ * @type {(from: string, to: string) => Promise<void>}
+ */
+export async function redirect(from, to) {
+  if (location.hash !== from) return;
+  const hasLeft = new Promise((resolve) => addEventListener('hashchange', resolve, { once: true }));
+  location.replace(to);
+  await hasLeft;
+}

@@ -2,12 +2,13 @@
 
 import { actionOf, failureOf, isOnProgram, meaningOf, ownOperations, referenceIn, roleOf } from '../../clients/javascript/src/meaning.js';
 import { h } from './element.js';
+import { spelled } from './keys.js';
 import { atHeight, link } from './routes.js';
 import { count, counted, firstOf, listed, short, shortened, size } from './text.js';
 
 /**
- * @typedef {{ sender: string, operations: any[], outcome?: string | null, status?: string }} Transaction `outcome` is a code, or missing if
- *   it is in no block
+ * @typedef {{ sender: string, operations: any[], outcome?: string | null, status?: string, failed_operation?: number | null }} Transaction
+ *   `outcome` is a code, or missing if it is in no block
  */
 
 /** The longest value in a sentence, in characters. */
@@ -39,6 +40,13 @@ const REASONS = {
 /** @type {(outcome: string, operations?: any[]) => string} */
 export const reason = (outcome, operations = []) => REASONS[failureOf(outcome, operations)] ?? outcome.replaceAll('_', ' ');
 
+/** The amounts in a node's message about a low balance, by the same words around them as in cli/src/names/shortfalls.rs. */
+const SHORTFALL = /(?<=balance (?:is|was) (?:below )?|sender has |needs )\d+|\d+(?= to transfer| as (?:the deposit|deposits)| for (?:the fee|fees|the operations))/g;
+
+/** A node's message about a failure, with its amounts in the chain's unit. @type {(failure: { code?: string, message: string }, names: Names) => string} */
+export const failureMessage = ({ code, message }, names) =>
+  code?.startsWith('insufficient_') ? message.replace(SHORTFALL, (digits) => names.amount(BigInt(digits))) : message;
+
 /** Foreign text. Its direction does not change that of the words around it. @type {(text: string) => Content} */
 export const foreign = (text) => h('bdi', null, text);
 
@@ -57,7 +65,7 @@ export const program = (name, at) => h('a', { href: atHeight(link('program', nam
 
 /** @type {(space: string, key: string, key_hex: string) => Content} */
 export const record = (space, key, key_hex) =>
-  h('a', { href: link('record', space, bytesOf(key_hex)) }, foreign(shortened(space, 40)), ' / ', foreign(shortened(key ?? `0x${key_hex}`, 40)));
+  h('a', { href: link('record', space, bytesOf(key_hex)) }, foreign(shortened(space, 40)), ' / ', foreign(shortened(spelled({ key, key_hex }), 40)));
 
 /** @type {(hex: string) => Uint8Array} */
 export const bytesOf = (hex) => Uint8Array.from(hex.match(/../g) ?? [], (pair) => parseInt(pair, 16));
@@ -154,24 +162,28 @@ function wordsFor(operation, names) {
   return OPERATIONS[meant.kind]?.(meant, names) ?? ['ran', 'run', ' an unrecognized operation'];
 }
 
-/** The operations that a sentence lists. Each payment has its `memo`. @type {(all: any[]) => any[]} */
+/** The operations that a sentence lists. Each has its `position` among all, and each payment its `memo`. @type {(all: any[]) => any[]} */
 function listedOperations(all) {
   const own = ownOperations(all);
   const memos = own.map(meaningOf).map(({ kind, text }) => (kind === 'memo' ? text : undefined));
-  const found = own.flatMap((operation, at) => (memos[at] ? [] : [{ ...operation, memo: memos[at + 1] }]));
+  const found = own.flatMap((operation, at) => (memos[at] ? [] : [{ ...operation, memo: memos[at + 1], position: at }]));
   return found.length > 0 ? found : all;
 }
 
 /** @type {(transaction: Transaction, names: Names) => Content} */
-export function sentence({ sender, operations: all, outcome, status }, names) {
+export function sentence({ sender, operations: all, outcome, status, failed_operation }, names) {
   const operations = listedOperations(all);
   const reference = notes({ reference: referenceIn(all) });
   const who = ['receipts', 'step'].includes(roleOf({ operations })) ? 'the proposer' : account(sender, names);
   const isWaiting = status === 'pending';
   if (outcome && outcome !== 'applied') {
     // The reason matters more than the other operations, which had no effect either.
-    const [, does, ...rest] = wordsFor({ ...operations[0], isShort: true }, names);
-    return [who, ' could not ', does, rest, notes({ ...operations[0] }), operations.length > 1 && ' and more', reference, `: ${reason(outcome, all)}`];
+    const failed = operations.length === 1 ? operations[0] : operations.find(({ position }) => position === failed_operation);
+    const why = [reference, `: ${reason(outcome, all)}`];
+    // Nodes forget which one has failed when they restart.
+    if (!failed) return [who, ` could not apply a batch of ${count(operations.length)} operations`, why];
+    const [, does, ...rest] = wordsFor({ ...failed, isShort: true }, names);
+    return [who, ' could not ', does, rest, notes(failed), operations.length > 1 && `, in a batch of ${count(operations.length)}`, why];
   }
   if (operations.length > 1 && operations.every(({ kind }) => kind === 'transfer')) {
     const total = operations.reduce((sum, { amount }) => sum + BigInt(amount), 0n);

@@ -1,12 +1,30 @@
 // Numbers, times and foreign text for people.
 
-/** Characters that one cannot see, or that change the order of others. An emoji may join several by a zero-width joiner. */
-const INVISIBLE =
-  /(?![\n\t])(?!(?<=[\p{Extended_Pictographic}\ufe0f\u{1f3fb}-\u{1f3ff}])\u200d\p{Extended_Pictographic})[\p{C}\u2028\u2029\u3164\u115f\u1160\uffa0]/gu;
+/** Characters that one cannot see, or that change the order of others. */
+const INVISIBLE = /[\p{C}\u2028\u2029\u3164\u115f\u1160\uffa0]/u;
+/** @type {(scripts: string) => string} */
+const lettersOf = (scripts) => `[${scripts.replace(/\w+/g, '\\p{scx=$&}').replaceAll(' ', '')}]`;
+/** The places at which ordinary text has such characters. */
+const ORDINARY = [
+  /[\n\t]|\r(?=\n)/u.source,
+  // Emojis that are joined, and the flags of England, Scotland and Wales.
+  /(?<=[\p{Extended_Pictographic}\ufe0f\u{1f3fb}-\u{1f3ff}])\u200d(?=\p{Extended_Pictographic})/u.source,
+  /(?<=\u{1f3f4})\u{e0067}\u{e0062}[\u{e0061}-\u{e007a}]{3}\u{e007f}/u.source,
+  // Joiners, such as the half-space of Persian, are part of the spelling in these scripts.
+  `(?<=${lettersOf('Arab Syrc Deva Beng Guru Gujr Orya Taml Telu Knda Mlym Sinh')})[\u200c\u200d]`,
+  // These scripts mark the end of a word with a space that has no width.
+  `(?<=${lettersOf('Thai Laoo Khmr Mymr')})\u200b`,
+];
+const HIDDEN = new RegExp(`(${ORDINARY.join('|')})|${INVISIBLE.source}`, 'gu');
 
 /** Replaces characters that one cannot see by their code, such as ⟨202E⟩. @type {(text: string) => string} */
 export const visible = (text) =>
-  text.replace(INVISIBLE, (character) => `⟨${(character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0')}⟩`);
+  INVISIBLE.test(text)
+    ? text.replace(HIDDEN, (character, ordinary) => ordinary ?? `⟨${(character.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, '0')}⟩`)
+    : text;
+
+/** The reverse of `visible`. @type {(text: string) => string} */
+export const unescaped = (text) => text.replace(/⟨([0-9A-F]{4,5})⟩/g, (_, code) => String.fromCodePoint(parseInt(code, 16)));
 
 /** A number with commas: 12,408. @type {(number: number | bigint) => string} */
 export const count = (number) => number.toLocaleString('en-US', { maximumFractionDigits: 0 });

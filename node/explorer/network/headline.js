@@ -3,7 +3,8 @@
 
 import { asSentence, count, listed, named } from '../lib/text.js';
 import { HEAL } from './faults.js';
-import { FAILED, hasDiverged, isQuorumSplit } from './nodes.js';
+import { FAILED, hasDiverged, hasShutOut, isQuorumSplit } from './nodes.js';
+import { isQuorum } from './quorum.js';
 import { ascending, differsAt } from './roots.js';
 
 /** @typedef {import('./nodes.js').Condition} Condition */
@@ -14,6 +15,8 @@ const PAUSE_MAX_MS = 12_000;
 const SHORT_PAUSE_MS = 3000;
 /** Without a block for this time, a chain with too few validators has stopped. An idle chain makes a block each second. */
 const STOP_MS = 1500;
+/** A block that was decided before a validator failed can reach the page this much later. */
+const LATE_BLOCK_MS = 500;
 
 /** Why nodes do not vote: "node1 is down", "node1 and node2 are down". @type {Partial<Record<Condition, [string, string]>>} */
 const TROUBLES = {
@@ -48,6 +51,7 @@ export function headline(summary) {
   const { nodes } = summary;
   const [first, ...rest] = describePartitionStall(summary) ?? [...describeChain(summary), ...asDetails(mentionFaults(summary))];
   if (first.text === RUNNING) rest.push(...asDetails([...describeProblems(nodes), ...describeNotices(nodes)]));
+  rest.push(...asDetails(adviseSentries(nodes)));
   const differing = nodes.filter(({ verdict }) => verdict.result === 'differs');
   if (differing.length === 0) return [first, ...(first.isWrong ? asDetails(rest) : rest)];
   const heights = ascending(differing.flatMap((node) => differsAt(node) ?? []));
@@ -78,9 +82,29 @@ function mentionFaults({ faults }) {
 /** What needs an operator although blocks come. Absent, diverged and outdated nodes are named already. @type {(nodes: NetworkNode[]) => Part[]} */
 function describeProblems(nodes) {
   const problemOf = (/** @type {NetworkNode} */ node) =>
-    !node.divergedAt && [...node.problems, ...node.reports].find(({ kind }) => kind !== 'needs_upgrade')?.message;
+    !node.divergedAt && node.condition !== 'isolated' && [...node.problems, ...node.reports].find(({ kind }) => kind !== 'needs_upgrade')?.message;
   const node = nodes.find(problemOf);
-  return node ? [{ text: ` ${node.name} reports a problem: ${problemOf(node)}.`, isWrong: true }] : [];
+  if (!node) return [];
+  // A remedy with a condition needs the room that the node's page has.
+  const remedy = node.remedy && !node.remedy.condition ? [{ text: ` ${asSentence(`Remedy: ${node.remedy.action}`)}` }] : [];
+  return [{ text: ` ${node.name} reports a problem: ${problemOf(node)}.`, isWrong: true }, ...remedy];
+}
+
+/** @type {(nodes: NetworkNode[]) => Part[]} */
+const adviseSentries = (nodes) =>
+  nodes.filter(({ condition }) => condition === 'isolated').map(({ name, remedy }) => ({ text: ` To reconnect ${name}, ${remedy?.action}.` }));
+
+/**
+ * The nodes take ten seconds to report a stall. The page sees it sooner if no block has come since
+ * too many validators stopped answering. It cannot be sure, because the fault may be on its way to them.
+ * @type {(validators: NetworkNode[], summary: Summary) => Part[] | null}
+ */
+function suspectStall(validators, { nodes, last, stillMs }) {
+  const failed = validators.filter(({ condition, isVoting }) => FAILED.includes(condition) || isVoting === false);
+  const lastFailure = Math.max(...nodes.map(({ since }) => since ?? 0));
+  const hasQuorum = isQuorum(validators.filter((node) => !failed.includes(node)), validators);
+  if (hasQuorum || !last || stillMs <= STOP_MS || last.arrived > lastFailure + LATE_BLOCK_MS) return null;
+  return [{ text: 'The chain seems to be stalled. ', isWrong: true }, ...describe(failed), { text: '. No block has come since, and the others are not a quorum.' }];
 }
 
 /** What explains a slow chain although nothing is wrong. @type {(nodes: NetworkNode[]) => Part[]} */
@@ -90,7 +114,8 @@ function describeNotices(nodes) {
 }
 
 /** @type {(summary: Summary) => Part[]} */
-function describeChain({ nodes, tolerance, validatorsNeeded, last, now, stillMs, problems }) {
+function describeChain(summary) {
+  const { nodes, tolerance, validatorsNeeded, last, now, stillMs, problems } = summary;
   const reachable = nodes.filter(({ url }) => url !== null);
   const answering = nodes.filter(({ answers }) => answers);
   if (answering.length > 0 && answering.every(({ divergedAt }) => divergedAt)) return [{ text: 'No other node answers.' }];
@@ -108,6 +133,11 @@ function describeChain({ nodes, tolerance, validatorsNeeded, last, now, stillMs,
   }
   if (!last && failures.every((since) => since === 0)) return connecting;
   if (failures.every((since) => since > 0) && !(last && last.arrived > Math.max(...failures))) {
+    const refusing = nodes.filter(hasShutOut);
+    if (refusing.length > 0) {
+      const others = `${named(refusing, 'runs, but no longer allows', 'run, but no longer allow')} this page, as after \`tintype testnet remove\`.`;
+      return [{ text: 'The node of this page does not answer. ', isWrong: true }, { text: others }];
+    }
     const isOne = reachable.length === 1;
     return [{ text: isOne ? 'This node does not answer.' : 'No node answers.', isWrong: true }];
   }
@@ -125,6 +155,8 @@ function describeChain({ nodes, tolerance, validatorsNeeded, last, now, stillMs,
     const why = troubles.length > 0 ? [...troubles, { text: '.' }] : [{ text: asSentence(problems[0]) }];
     return [{ text: 'The chain is stalled. ', isWrong: true }, ...why];
   }
+  const suspicion = suspectStall(validators, summary);
+  if (suspicion) return suspicion;
   const others = describe(validators.filter((node) => !absent.includes(node) && node.condition !== 'diverged'));
   const also = others.length > 0 ? [{ text: ' ' }, ...others, { text: '.' }] : [];
   const running = [{ text: RUNNING }, ...also];
@@ -167,5 +199,10 @@ function describe(nodes) {
     if (affected.length === 0) return [];
     return [{ text: named(affected, one, several), isWrong: !HARMLESS.includes(/** @type {Condition} */ (condition)) }];
   });
+  const isolated = nodes.filter(({ condition }) => condition === 'isolated');
+  if (isolated.length > 0) {
+    const sentries = named(isolated.map(({ sentry }) => ({ name: `${sentry}` })), 'does', 'do');
+    groups.unshift({ text: `${sentries} not answer, so ${named(isolated, 'is', 'are')} cut off`, isWrong: true });
+  }
   return listed(groups).map((part) => (typeof part === 'string' ? { text: part } : part));
 }

@@ -5,6 +5,7 @@ import { isSent } from '../../clients/javascript/src/meaning.js';
 import { Blocks } from './blocks.js';
 import { Certificates } from './certificates.js';
 import { activeFaults } from './faults.js';
+import { blameSentries, findLinks } from './links.js';
 import { addSides, addVerdicts, describeNodes, findWitness, isLeftBehind } from './nodes.js';
 import { validatorsNeeded } from './quorum.js';
 import { Roots } from './roots.js';
@@ -12,9 +13,11 @@ import { Roots } from './roots.js';
 /**
  * A node whose API this page can use. `status` is its last answer, and `failed` the time at which it stopped answering. `isConnected` is
  * what another node says, and `null` if none has said it.
- * @typedef {{ name: string, url: string, public_key: string | null, address: string | null, isConnected: boolean | null }} Listed
+ * @typedef {{ name: string, url: string, public_key: string | null, address: string | null, isConnected: boolean | null,
+ *   sentry?: string | null }} Listed
  * @typedef {Listed & { isNew: boolean, status: any, failed: number | null, behind: number,
- *   barrier: import('./access.js').Barrier | null, refusal?: string }} Endpoint `refusal` is why a `locked` node refuses the page
+ *   barrier: import('./access.js').Barrier | null, refusal?: string, isHanging?: boolean,
+ *   peerKeys?: string[], formerPeerKeys?: string[] }} Endpoint `refusal` is why a `locked` node refuses the page
  * @typedef {{ address: string, public_key: string, power: number }} Validator
  * @typedef {{ count: number, from: number, isNewChain: boolean }} Reset the last of `count` times
  *   that the chain went back from a height
@@ -181,10 +184,19 @@ export class Network {
     this.verified = null;
   }
 
-  /** @type {(url: string, now: number, barrier?: Endpoint['barrier'], refusal?: string) => void} */
-  failed(url, now, barrier = null, refusal = '') {
+  /** A node has listed its peers. Only the nodes that the page shows are kept. @type {(url: string, keys: string[]) => void} */
+  listedPeers(url, keys) {
     const endpoint = this.find(url);
-    if (endpoint) Object.assign(endpoint, { failed: endpoint.failed ?? now, barrier, refusal });
+    if (!endpoint) return;
+    const shown = [...this.validators, ...this.endpoints, ...this.endpoints.map(({ status }) => status)].map((one) => one?.public_key);
+    endpoint.peerKeys = keys.filter((key) => shown.includes(key));
+    endpoint.formerPeerKeys = [...new Set([...(endpoint.formerPeerKeys ?? []), ...endpoint.peerKeys])];
+  }
+
+  /** @type {(url: string, now: number, barrier?: Endpoint['barrier'], how?: { refusal?: string, isHanging?: boolean }) => void} */
+  failed(url, now, barrier = null, { refusal = '', isHanging = false } = {}) {
+    const endpoint = this.find(url);
+    if (endpoint) Object.assign(endpoint, { failed: endpoint.failed ?? now, barrier, refusal, isHanging });
   }
 
   /** The node whose token the page needs, because no other one answers. */
@@ -239,6 +251,7 @@ export class Network {
     const faults = activeFaults(this.answering.map(({ status }) => status));
     const nodes = describeNodes(this, witness?.status.absent_validators, speed.blocks, now);
     addVerdicts(nodes, this.roots);
+    blameSentries(nodes);
     addSides(nodes, faults);
     return {
       now,
@@ -250,6 +263,7 @@ export class Network {
       chain: this.chain,
       height: this.height,
       nodes,
+      links: findLinks(nodes, faults),
       /** @type {import('./nodes.js').Tolerance | undefined} */
       tolerance: witness && { ...witness.status.fault_tolerance, url: witness.url },
       earliest: this.earliest,

@@ -11,13 +11,14 @@ import { unknown } from './verdict.js';
  * - `joining`, `behind`: it fetches the state or blocks. `starting`: it is not ready
  * - `absent`: the validators miss its votes. `down`: also, it has stopped answering
  * - `lost`: it has stopped answering this page, which may be the fault of the way to it
+ * - `isolated`: its only peer, its sentry, has stopped answering
  * - `diverged`: its state differs from the certified state
  * - `waiting`: it votes, but no side of a partition has a quorum
  * - `outdated`: its binary lacks the rules of the chain's protocol
  * - `running`: it answers, or a node is connected to it. Nothing more is known
  * - `unknown`: not even that
  * @typedef {'votes' | 'follows' | 'joining' | 'behind' | 'starting' | 'absent' | 'down' | 'lost' | 'diverged' | 'outdated' | 'running'
- *   | 'waiting' | 'unknown'} Condition
+ *   | 'isolated' | 'waiting' | 'unknown'} Condition
  */
 /**
  * `validator` is the address of the validator that it is about.
@@ -28,12 +29,13 @@ import { unknown } from './verdict.js';
  * stopped answering. `isVoting` is null if that is unknown, and `absence` its entry among the
  * `absent_validators`. `isSeen` means that it has answered this page, and `answers` that it still does.
  * `problems` are its own, and `reports` are about others. `misses` has the addresses that it calls absent.
+ * `peerKeys` are its peers among these nodes, and `formerPeerKeys` all that it has had. `isHanging` means that requests to it time out.
  * @typedef {{ index: number, number: number, label: string, name: string, address: string | null, public_key: string | null, url: string | null, power: number,
  *   isValidator: boolean, isVoting: boolean | null, absence: any, standsStill: boolean, condition: Condition, since: number | null,
  *   isSeen: boolean, barrier: Endpoint['barrier'], height: number, behind: number, waiting: number, peers: number, sync: any,
  *   remedy: { action: string, condition: string | null } | null, answers: boolean, isCurrent: boolean, isTestnet: boolean,
  *   root: string | null, earliest: number, divergedAt?: number, verdict: import('./verdict.js').Verdict, verdictTime?: number,
- *   side?: number, misses: string[], reports: Problem[],
+ *   side?: number, misses: string[], reports: Problem[], peerKeys: string[], formerPeerKeys: string[], sentry: string | null, isHanging: boolean,
  *   fetched: any, problems: Problem[], notices: string[], version: string | null, round: number | null, signer: string | null, refusal: string }} NetworkNode
  */
 /**
@@ -53,7 +55,10 @@ const COLORS = 8;
 const ECHOES = ['validator_absent', 'root_differs', 'stalled'];
 
 /** Healing a partition does not make such a node vote. @type {Condition[]} */
-export const FAILED = ['down', 'lost', 'diverged', 'outdated'];
+export const FAILED = ['down', 'lost', 'isolated', 'diverged', 'outdated'];
+
+/** Whether a node runs, but has stopped allowing this page. @type {(node: NetworkNode) => boolean} */
+export const hasShutOut = ({ isSeen, barrier }) => isSeen && barrier === 'refused';
 
 /** Whether a node has seen no new block for some seconds. @type {(status: any) => boolean} */
 const isStanding = (status) => (status?.stands_still_seconds ?? null) !== null;
@@ -109,7 +114,7 @@ export function describeNodes(network, absent, blocksPerSecond, now) {
       ...lookOf(name, network.founders),
       name,
       address: validator?.address ?? endpoint?.address ?? null,
-      public_key: validator?.public_key ?? status?.public_key ?? null,
+      public_key: validator?.public_key ?? status?.public_key ?? endpoint?.public_key ?? null,
       url: endpoint?.url ?? null,
       power: validator?.power ?? 0,
       isValidator: validator !== undefined,
@@ -133,6 +138,10 @@ export function describeNodes(network, absent, blocksPerSecond, now) {
       behind: endpoint?.behind ?? 0,
       waiting: status?.mempool ?? 0,
       peers: status?.peers ?? 0,
+      peerKeys: endpoint?.peerKeys ?? [],
+      formerPeerKeys: endpoint?.formerPeerKeys ?? [],
+      sentry: endpoint?.sentry ?? null,
+      isHanging: endpoint?.isHanging ?? false,
       // Blocks do not help a diverged node to catch up.
       sync: (answers && (!status.alarm || status.sync?.mode === 'snapshot') && status.sync) || null,
       fetched: status?.fetched ?? null,
@@ -239,7 +248,7 @@ function troubleOf(endpoint, isVoting, blocksPerSecond, now) {
   const { isNew, status, failed, barrier, isConnected } = endpoint;
   if (failed !== null) {
     // That a node has never answered may be due to a firewall, unless its peer has lost it, too.
-    if (barrier === 'locked') return undefined;
+    if (barrier === 'locked' || barrier === 'refused') return undefined;
     if (!status && (barrier || isConnected !== false)) return undefined;
     if (!status && isNew && now < failed + NEW_MS) return 'starting';
     return isVoting === false && !isConnected ? 'down' : 'lost';

@@ -4,12 +4,12 @@ import { request } from '../../clients/javascript/src/http.js';
 import { withToken } from './page-client.js';
 
 const ANSWER_MAX_MS = 3000;
-/** As in the watcher: 25 requests a second, however many nodes there are. */
-const REQUEST_MS = 40;
+/** Limits repeated requests of one kind to 25 a second, however many nodes there are. */
+export const REQUEST_MS = 40;
 /** The errors with which a node says that it does not have something. */
 const ABSENT = ['not_found', 'pruned', 'not_followed', 'future_height', 'not_ready'];
 
-/** Null if the node does not have it. @type {(node: NetworkNode, path: string) => Promise<any>} */
+/** Null if the node does not have it. @type {(node: { url: string | null }, path: string) => Promise<any>} */
 export const askNode = ({ url }, path) =>
   request(withToken(`${url}`), path, undefined, AbortSignal.timeout(ANSWER_MAX_MS)).catch((error) => (ABSENT.includes(error.code) ? null : Promise.reject(error)));
 
@@ -20,7 +20,10 @@ export const askNode = ({ url }, path) =>
  */
 export async function survey({ network, local }, ask) {
   const asked = network.nodes.filter((node) => node.answers);
-  if (Date.now() < local.survey?.until && asked.length === local.survey.count) return local.survey.answers;
+  if (Date.now() < local.survey?.until && asked.length === local.survey.count) {
+    local.survey.isReused = true;
+    return local.survey.answers;
+  }
   const answers = new Map();
   await Promise.allSettled(asked.map(async (node) => answers.set(node.name, await ask(node))));
   local.survey = { answers, count: asked.length, until: Date.now() + REQUEST_MS * asked.length };

@@ -6,10 +6,12 @@
 import { open, parseJson, request } from '../../clients/javascript/src/http.js';
 import { findBarrier, HOME, isLoopback } from './access.js';
 import { BlockReader } from './block-reader.js';
+import { LINKED_MAX } from './links.js';
 import { Network } from './network.js';
 import { PageClient, withToken } from './page-client.js';
 import { Repeater } from './repeater.js';
 import { RootReader } from './root-reader.js';
+import { askNode, REQUEST_MS } from './survey.js';
 import { onTokens, tokenOf } from './tokens.js';
 
 const STATUS_MS = 400;
@@ -22,8 +24,8 @@ const NODES_MS = 1000;
 const PAUSE_MS = 1500;
 const PENDING = 12;
 const ROOTS_MS = 1000;
-/** Limits the requests for statuses, and those for roots, to 25 a second however many nodes there are. */
-const REQUEST_MS = 40;
+/** A node's peers are read when their number changes, and otherwise this often. */
+const PEERS_MS = 5000;
 /** The summary is published at most this often, and at least once a second, because it has times in it. */
 const PUBLISH_MIN_MS = 150;
 const PUBLISH_MAX_MS = 1000;
@@ -36,6 +38,8 @@ export class Watcher {
   #blocks;
   #publish;
   #published = 0;
+  /** @type {WeakMap<object, { count: number, nodes: number, at: number }>} */
+  #peersRead = new WeakMap();
   /** @type {any} */
   #timer = null;
 
@@ -79,8 +83,8 @@ export class Watcher {
     // Another host has its own names and addresses for the nodes. Those of a testnet have one list.
     if (source === HOME || isLoopback(source)) {
       const { nodes } = await request(withToken(source), '/v1/network');
-      const listed = nodes.map(({ name, http, public_key = null, address = null, connected = null }) => {
-        return { name: `${name}`, url: http, public_key, address, isConnected: connected };
+      const listed = nodes.map(({ name, http, public_key = null, address = null, connected = null, sentry = null }) => {
+        return { name: `${name}`, url: http, public_key, address, isConnected: connected, sentry };
       });
       if (source === HOME) this.#network.keepOnly(listed);
       this.#addNodes(listed.filter(({ url }) => /^https?:/i.test(url)));
@@ -111,6 +115,26 @@ export class Watcher {
     this.#client.nodes = this.#network.urls;
   }
 
+  /** @type {(url: string, isHanging: boolean) => Promise<import('./access.js').Barrier | null>} */
+  async #barrierOf(url, isHanging) {
+    if (!this.#network.find(url)?.status) return findBarrier(url);
+    // Nodes stop allowing a page when its node is removed. Otherwise a node that has answered has failed.
+    const mayBeRemoved = url !== HOME && !isHanging && this.#network.hasFailed(HOME);
+    return mayBeRemoved && (await findBarrier(url)) === 'refused' ? 'refused' : null;
+  }
+
+  /** Of a large network, only a node with a single peer matters: that may be its sentry. @param {string} url */
+  async #readPeers(url) {
+    const { endpoints, validators } = this.#network;
+    const endpoint = this.#network.find(url);
+    if (!endpoint?.status || endpoint.failed !== null || (endpoints.length > LINKED_MAX && endpoint.status.peers !== 1)) return;
+    const [last, count, nodes] = [this.#peersRead.get(endpoint), endpoint.status.peers, endpoints.length + validators.length];
+    if (last && last.count === count && last.nodes === nodes && Date.now() < last.at + PEERS_MS) return;
+    this.#peersRead.set(endpoint, { count, nodes, at: Date.now() });
+    const { peers } = await askNode(endpoint, '/v1/peers');
+    this.#network.listedPeers(url, peers.map(({ validator, public_key }) => validator ?? public_key));
+  }
+
   /** Returns false once the node is removed, or known by another URL. @type {(url: string) => Promise<boolean>} */
   async #readStatus(url) {
     const [before, chain, token] = [this.#network.urls.join(), this.#network.chain?.id, tokenOf(url)];
@@ -124,13 +148,14 @@ export class Watcher {
       if (token !== tokenOf(url) || Date.now() > askedAt + 2 * ANSWER_MAX_MS) return this.#readStatus(url);
       // A page of another origin may not use an admin token.
       const isLocked = (error.code === 'unauthorized' && !error.details.proxy) || (error.code === 'forbidden' && token);
+      const isHanging = Date.now() >= askedAt + ANSWER_MAX_MS;
+      if (isLocked) this.#network.failed(url, Date.now(), 'locked', { refusal: token && error.message });
       // An error with a status of HTTP has reached the page, so nothing is in the way.
-      const isBarred = error.code === 'unreachable' && !this.#network.find(url)?.status;
-      if (isLocked) this.#network.failed(url, Date.now(), 'locked', token && error.message);
-      else this.#network.failed(url, Date.now(), isBarred ? await findBarrier(url) : null);
+      else this.#network.failed(url, Date.now(), error.code === 'unreachable' ? await this.#barrierOf(url, isHanging) : null, { isHanging });
     }
     if (chain && chain !== this.#network.chain?.id) this.#blocks.startAgain();
     if (!chain) this.#changed();
+    this.#readPeers(url).catch(() => {});
     this.#blocks.checkStream();
     if (this.#network.urls.join() !== before) {
       this.#client.nodes = this.#network.urls;

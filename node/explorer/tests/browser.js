@@ -12,6 +12,8 @@ const PROGRAMS = NAMES.flatMap((name) => FOLDERS.map((folder) => join(folder, na
 export const OTHER_HOST = 'other.test';
 /** Chromium looks up its maker's hosts at each start. With these flags it asks no resolver or proxy. */
 const FLAGS = [`--host-resolver-rules=MAP ${OTHER_HOST} localhost, MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1`, '--no-proxy-server', '--disable-quic'];
+/** The tests sign their certificates themselves. Playwright's option for this does not reach a shared worker. */
+const ANY_CERTIFICATE = '--ignore-certificate-errors';
 
 /** Ends a wait that hangs. Playwright's default of 30 s is too short on an overloaded machine. */
 export const WAIT_MAX_MS = 120_000;
@@ -26,5 +28,5 @@ export async function startBrowser() {
   }
   const executablePath = process.env.CHROMIUM ?? PROGRAMS.find(existsSync);
   if (!executablePath) throw new Error('there is no Chromium: run `apt-get install chromium-headless-shell`, or set CHROMIUM to its path');
-  return playwright.chromium.launch({ executablePath, args: FLAGS });
+  return playwright.chromium.launch({ executablePath, args: [...FLAGS, ANY_CERTIFICATE] });
 }

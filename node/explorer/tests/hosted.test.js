@@ -58,7 +58,7 @@ test('an open page says where the blocks begin while the node prunes', async (t)
   await testnet.run('testnet', 'start', 'node0');
   const page = await open(t, `chain=${testnet.chain}/account/${bob}`);
   await shows(page, 'bob', 'h1');
-  const old = await alice.send({ kind: 'transfer', to: bob, amount: 4321 });
+  const old = await alice.send({ kind: 'transfer', to: bob, amount: 4321 }, { reference: 'INV-3' });
   await shows(page, 'alice sent 4,321 to bob');
   while ((await client.get('/v1/status')).earliest_block <= old.height) await alice.send({ kind: 'transfer', to: 'cd'.repeat(32), amount: 1 }, { newAddress: true });
   // The history already began after block 1 while it still had the payment.
@@ -67,9 +67,10 @@ test('an open page says where the blocks begin while the node prunes', async (t)
 
   for (const [path, title] of [
     [`block/${old.height}`, 'This data is no longer stored'],
-    [`search/${old.id}`, 'Nothing was found'],
+    [`search/${old.id}`, 'Not found, but older blocks are not stored here'],
+    [`search/alice%2FINV-3`, `“INV-3” was paid in block ${old.height}, which is not stored here`],
     [`blocks/${old.height}`, 'This data is no longer stored'],
-    [`transaction/${old.id}`, 'Not found, according to the nodes'],
+    [`transaction/${old.id}`, 'Not found, but older blocks are not stored here'],
   ]) {
     await page.goto(`${testnet.url}/#chain=${testnet.chain}/${path}`);
     await shows(page, title, 'h1');

@@ -1,6 +1,8 @@
 // Opens pages in a browser, on a real testnet. Each file with tests has its own.
 
 import assert from 'node:assert/strict';
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { after, before } from 'node:test';
 import { Client, Key } from '../../clients/javascript/src/index.js';
 import { startBrowser, WAIT_MAX_MS } from './browser.js';
@@ -104,4 +106,17 @@ export async function newestPicture(isNew = false) {
     const height = await newest();
     if (height > before) return height;
   }
+}
+
+/** Types a query into the search, and sends it. @type {(page: import('playwright-core').Page, query: string) => Promise<void>} */
+export async function search(page, query) {
+  await page.getByRole('searchbox', { name: 'Search' }).fill(query);
+  await page.keyboard.press('Enter');
+}
+
+/** Changes the `tintype.toml` of a node, and restarts it. @type {(name: string, change: (text: string) => string) => Promise<void>} */
+export async function reconfigure(name, change) {
+  const file = join(testnet.dir, name, 'tintype.toml');
+  await writeFile(file, change(await readFile(file, 'utf8')));
+  await testnet.run('testnet', 'restart', name);
 }

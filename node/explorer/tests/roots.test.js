@@ -3,16 +3,11 @@
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
-import { alice, bob, client, open, openAnew, shows, testnet, useTestnet } from './pages.js';
+import { alice, bob, client, open, openAnew, search, shows, testnet, useTestnet } from './pages.js';
 
 useTestnet('--entries', '20000');
 
 const row = (page, name) => page.locator('dl div').filter({ has: page.getByText(name, { exact: true }) }).locator('dd');
-
-async function search(page, query) {
-  await page.getByRole('searchbox', { name: 'Search' }).fill(query);
-  await page.keyboard.press('Enter');
-}
 
 test('a snapshot shows its root, its holders and its changed chunks, and a new node displaces none', async (t) => {
   await testnet.run('snapshot', 'take');
@@ -94,7 +89,7 @@ test('the search finds the root of a block, a reference of an account, and a new
   await page.keyboard.press('Enter');
   await row(page, 'id').filter({ hasText: id }).waitFor();
   await search(page, 'bob/INV-8');
-  await shows(page, /not recorded.*has not applied this reference/s);
+  await shows(page, 'bob was paid under the reference “INV-8”', 'h1');
 });
 
 test('a pending payment shows which nodes hold it', async (t) => {

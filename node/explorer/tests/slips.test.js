@@ -3,15 +3,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { formatAddress, formatPublicKey } from '../../clients/javascript/src/index.js';
-import { alice, bob, client, open, shows, testnet, useTestnet } from './pages.js';
+import { alice, bob, client, open, search, shows, testnet, useTestnet } from './pages.js';
 
 useTestnet('--validators', '1');
-
-/** @type {(page: import('playwright-core').Page, query: string) => Promise<void>} */
-async function search(page, query) {
-  await page.getByRole('searchbox').fill(query);
-  await page.keyboard.press('Enter');
-}
 
 test('addresses and public keys are shown with checksums, and found in all forms', async (t) => {
   const unnamed = 'c0ffee11'.padEnd(64, '0');

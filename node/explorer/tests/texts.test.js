@@ -9,7 +9,7 @@ import { h, textOf } from '../lib/element.js';
 import { Names } from '../lib/names.js';
 import { atHeight, chainIn, link, parse, text } from '../lib/routes.js';
 import { sentence } from '../lib/sentences.js';
-import { count, duration, listed, size, visible } from '../lib/text.js';
+import { count, duration, listed, size, unescaped, visible } from '../lib/text.js';
 import { transactions } from '../views/parts.js';
 
 const [ALICE, BOB, NODE] = ['a', 'b', 'c'].map((digit) => digit.repeat(64));
@@ -62,7 +62,9 @@ test('transactions are sentences', () => {
     'alice created the space notes and wrote notes / hello = “world”',
   );
   assert.equal(say([put, put, put, put]), 'alice wrote notes / hello = “world”, wrote notes / hello = “world” and did 2 more things');
-  assert.equal(say([put, pay], 'version_mismatch'), 'alice could not write notes / hello and more: the record had changed');
+  assert.equal(say([put, pay], 'version_mismatch'), 'alice could not apply a batch of 2 operations: the record had changed');
+  const second = { sender: ALICE, operations: [put, pay], outcome: 'insufficient_balance', failed_operation: 1 };
+  assert.equal(textOf(sentence(second, names)), 'alice could not send 9,000 to bob, in a batch of 2: the balance was too low');
   assert.equal(say([{ ...put, value: null, value_hex: 'ff00' }]), 'alice wrote notes / hello = 2 bytes');
   assert.equal(
     say([{ kind: 'delete', space: 'notes', key: 'hello', key_hex: '' }], 'some_new_code'),
@@ -111,6 +113,13 @@ test('characters that hide or reorder text are made visible', () => {
   assert.equal(visible('\ud800 \u{e0041}\u2028'), '⟨D800⟩ ⟨E0041⟩⟨2028⟩');
   assert.equal(visible('line\n\ttext, שלום, 👩‍🚀 <b>'), 'line\n\ttext, שלום, 👩‍🚀 <b>');
   assert.equal(textOf(h('p', null, ['a\u202e', false, 1])), 'a⟨202E⟩1');
+});
+
+test('ordinary text keeps its joiners and line ends, but nothing can hide behind them', () => {
+  const scotland = '\u{1f3f4}\u{e0067}\u{e0062}\u{e0073}\u{e0063}\u{e0074}\u{e007f}';
+  for (const text of ['می\u200cخواهم', 'क्\u200dष', 'one\r\ntwo\r\n', 'ภาษา\u200bไทย', scotland]) assert.equal(visible(text), text);
+  assert.equal(visible('ali\u200cce one\rtwo می\u200c\u200cخ'), 'ali⟨200C⟩ce one⟨000D⟩two می\u200c⟨200C⟩خ');
+  assert.equal(unescaped(visible('a\u202eb\u{e0041}')), 'a\u202eb\u{e0041}');
 });
 
 test('each page has an address, also for keys that are no text', () => {

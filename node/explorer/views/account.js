@@ -6,26 +6,24 @@ import { link, text } from '../lib/routes.js';
 import { count } from '../lib/text.js';
 import { history } from './history.js';
 import { movementsOfAccount } from './movements.js';
-import { card, command, facts, hash, heading, nodeLink, source, transactions } from './parts.js';
-import { referenceForm } from './search-state.js';
+import { card, facts, hash, heading, nodeLink, source } from './parts.js';
+import { pending } from './pending.js';
+import { referenceForm } from './reference.js';
 
 /** @type {View} */
 export const account = {
-  isLive: () => true,
-
-  async load({ route, chain, local }) {
-    const address = text(route.names[0]);
-    const found = await chain.client.account(address, { height: route.at });
-    const [past, movements] = await Promise.all([
+  async load(context) {
+    const { route, chain, local } = context;
+    const found = await chain.client.account(text(route.names[0]), { height: route.at });
+    const [past, movements, waiting] = await Promise.all([
       history.load(chain, { account: found.address }, local, route.at),
       movementsOfAccount.load(chain, found, local),
+      route.at === undefined && pending.load(context, found.address),
     ]);
-    if (route.at !== undefined) return { found, past, movements, waiting: [] };
-    const pending = await chain.client.get(`/v1/transactions?account=${found.address}`);
-    return { found, past, movements, waiting: pending.transactions, hasMore: Boolean(pending.next) };
+    return { found, past, movements, waiting };
   },
 
-  show(context, { found, past, movements, waiting, hasMore }) {
+  show(context, { found, past, movements, waiting }) {
     const { chain, names, network, route } = context;
     const { address, balance, nonce, entries, deposit } = found;
     const node = network.nodes.find((one) => one.address === address);
@@ -46,14 +44,7 @@ export const account = {
       h(
         'div',
         { class: 'column two-thirds' },
-        (waiting.length > 0 || hasMore) &&
-          card(
-            'list',
-            'Pending',
-            'oldest first',
-            waiting.length > 0 && transactions(waiting, names),
-            hasMore && h('p', { class: 'caption' }, 'More may be pending. To list all, run ', command('tintype query pending --csv')),
-          ),
+        waiting && pending.show(context, waiting),
         history.show(context, past, 'What it sent and received'),
         movementsOfAccount.show(context, address, movements),
       ),

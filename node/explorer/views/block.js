@@ -5,6 +5,7 @@ import { h } from '../lib/element.js';
 import { link, text } from '../lib/routes.js';
 import { account } from '../lib/sentences.js';
 import { count, counted } from '../lib/text.js';
+import { noNews } from '../network/news.js';
 import { block as blockLink, card, certifiers, empty, facts, hash, heading, isCutOff, proof, time, transactions } from './parts.js';
 
 /** More transactions are shown on demand. */
@@ -12,6 +13,8 @@ const SHOWN = 100;
 
 /** @type {View} */
 export const block = {
+  newsOf: noNews,
+
   async load({ route, chain }) {
     const found = await chain.client.block(text(route.names[0]), { details: true });
     const { round, signatures } = await chain.certificate(found);

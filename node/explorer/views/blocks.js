@@ -4,6 +4,7 @@ import { h } from '../lib/element.js';
 import { link, text } from '../lib/routes.js';
 import { account } from '../lib/sentences.js';
 import { clock, count, counted } from '../lib/text.js';
+import { noNews } from '../network/news.js';
 import { PageClient } from '../network/page-client.js';
 import { block as blockLink, card, firstKept, heading, rows } from './parts.js';
 
@@ -23,10 +24,15 @@ async function read(client, from, to) {
 
 /** @type {View} */
 export const blocks = {
+  newsOf: noNews,
+
   /** Older blocks. The newest ones are known. */
-  async load({ route, chain, network: { earliest } }) {
+  async load({ route, chain, network: { earliest, height } }) {
     const to = Number(text(route.names[0]));
-    if (!to) return [];
+    if (!(Number.isInteger(to) && to > 0)) return [];
+    // The stream would wait for it. The summary may be a moment older than the link.
+    const newest = to > height ? (await chain.client.get('/v1/status')).height : height;
+    if (to > newest) throw { code: 'future_height', message: `the newest block is ${count(newest)}` };
     for (let from = Math.max(to - LENGTH + 1, earliest); from <= to; ) {
       try {
         return await read(chain.client, from, to);

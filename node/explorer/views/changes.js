@@ -2,6 +2,7 @@
 
 import { h } from '../lib/element.js';
 import { differences } from '../lib/differences.js';
+import { spelled } from '../lib/keys.js';
 import { reservedContent, reservedTitle } from '../lib/reserved.js';
 import { text } from '../lib/routes.js';
 import { account, record, space, value } from '../lib/sentences.js';
@@ -9,6 +10,7 @@ import { count } from '../lib/text.js';
 import { toText } from '../../clients/javascript/src/hex.js';
 import { request } from '../../clients/javascript/src/http.js';
 import { isName } from '../network/faults.js';
+import { noNews, whoDiffers } from '../network/news.js';
 import { withToken } from '../network/page-client.js';
 import { block, card, columns, command, empty, heading, proof } from './parts.js';
 
@@ -27,6 +29,8 @@ async function find(a, b, { max = SHOWN }) {
 
 /** @type {View} */
 export const changes = {
+  newsOf: noNews,
+
   async load({ route, chain, local }) {
     const [from, to] = route.names.map((name) => Number(text(name)));
     return chain.client.ask((node) => find({ node, height: from }, { node, height: to }, local));
@@ -50,16 +54,20 @@ export const changes = {
   },
 };
 
+/** Whether a node agrees with the chain at this height or a later one. @type {(node: NetworkNode, height: number) => boolean} */
+const agreesFrom = ({ verdict }, height) => verdict.result === 'agrees' && verdict.height >= height;
+
 /** @type {View} */
 export const difference = {
-  // The page may open before it knows the nodes.
-  isLive: (data) => !data,
+  // A comparison takes many requests, and changes only with a repair.
+  newsOf: (summary, { wrong, height }) => `${whoDiffers(summary)} ${summary.nodes.some((node) => node.name === wrong.name && agreesFrom(node, height))}`,
 
   async load({ route, network, chain, local }) {
     const [height, name] = [Number(text(route.names[0])), text(route.names[1])];
     const answering = network.nodes.filter(({ answers }) => answers);
     const wrong = answering.find((node) => node.name === name);
     if (!wrong) throw { message: `this page cannot ask ${name}`, help: 'run `tintype diff` on a host that can. A restart repairs a diverged node' };
+    if (agreesFrom(wrong, height)) return { height, wrong, agreed: wrong.verdict };
     const others = answering.filter((node) => node !== wrong && node.height >= height).slice(0, SOURCES_MAX);
     let failure;
     // The others keep a disputed state only for a validator. A follower still has its own state before that.
@@ -76,7 +84,8 @@ export const difference = {
     throw failure ?? { code: 'not_found', message: 'no node has the certified state' };
   },
 
-  show(context, { height, right, wrong, ...found }) {
+  show(context, { height, right, wrong, agreed, ...found }) {
+    if (agreed) return heading(`${wrong.name} agrees with the chain`, ['Its state root is the certified one at block ', block(agreed.height), '.']);
     const { name, isTestnet, verdict } = context.network.nodes.find((node) => node.name === wrong.name) ?? wrong;
     const source =
       right === wrong
@@ -124,7 +133,7 @@ function nameOf({ kind, name }, names) {
   if (kind === 'account') return account(name.address, names);
   if (kind === 'space') return ['space ', space(name.space)];
   if (kind === 'record') {
-    const key = toText(name.key_hex) ?? `0x${name.key_hex}`;
+    const key = spelled({ key: toText(name.key_hex), key_hex: name.key_hex });
     return reservedTitle(name.space, key, names) ?? record(name.space, key, name.key_hex);
   }
   return kind === 'pictures' ? 'the list of pictures' : kind;

@@ -10,8 +10,10 @@ import { card, empty, transactions } from './parts.js';
 const LENGTH = 25;
 /** The most that a node returns at once. */
 const OLDER = 100;
+/** While somebody reads older transactions, the list takes this many new ones before it drops its oldest. */
+const NEWER_MAX = 1000;
 
-/** @typedef {Awaited<ReturnType<Client['history']>> & { isLong?: boolean, error?: any }} Past `isLong` means that older ones were added */
+/** @typedef {Awaited<ReturnType<Client['history']>> & { length?: number, error?: any }} Past `length` is how many there were when older ones were last added */
 
 export const history = {
   /**
@@ -24,17 +26,18 @@ export const history = {
     try {
       // Each transaction links to its page, which verifies it.
       const before = at === undefined ? undefined : `${at + 1}-0`;
-      const newest = await read({ limit: local.past?.isLong ? OLDER : LENGTH, before });
+      const known = local.past?.length ? local.past : undefined;
+      let newest = await read({ limit: known ? OLDER : LENGTH, before });
+      for (let pages = 1; known && newest.next && pages < NEWER_MAX / OLDER && overlapAt(newest, known) < 0; pages++) {
+        newest = withPage(newest, await read({ limit: OLDER, before: newest.next }));
+      }
+      // The list is also loaded after each block. So another load may have added older ones in the meantime.
       local.past = update(local.past, newest);
       const { next } = local.past;
       if (local.wantsOlder && next) {
-        local.past.isLong = true;
+        local.past.length = local.past.transactions.length;
         const older = await read({ limit: OLDER, before: next });
-        // The list is also loaded after each block. So another load may have added these in the meantime.
-        if (local.past.next === next) {
-          const all = [...local.past.transactions, ...older.transactions];
-          local.past = { ...local.past, transactions: all, next: older.next, from_height: older.from_height, missing: withOlder(local.past.missing, older.missing) };
-        }
+        if (local.past.next === next) local.past = { ...withPage(local.past, older), length: local.past.transactions.length + OLDER };
       }
       local.wantsOlder = false;
     } catch (/** @type {any} */ error) {
@@ -68,16 +71,25 @@ export const history = {
   },
 };
 
-/** Nodes may have pruned more since the newer page. @type {(known: Past['missing'], older: Past['missing']) => Past['missing']} */
-const withOlder = (known, older) => [...older, ...known.filter(({ to }) => to > (older.at(-1)?.to ?? 0))];
+/** Appends the next older page. @type {(known: Past, older: Past) => Past} */
+function withPage(known, { transactions: older, next, from_height, missing }) {
+  // Nodes may have pruned more since the newer page.
+  const above = known.missing.filter(({ to }) => to > (missing.at(-1)?.to ?? 0));
+  return { ...known, transactions: [...known.transactions, ...older], next, from_height, missing: [...missing, ...above] };
+}
+
+/** The position of the first known transaction among the newest ones, or -1. @type {(newest: Past, known: Past) => number} */
+const overlapAt = (newest, known) => newest.transactions.findIndex(({ id }) => id === known.transactions[0]?.id);
 
 /** Adds the newest transactions to those that are known. @type {(known: Past | undefined, newest: Past) => Past} */
 function update(known, newest) {
-  // Once the known ones are pruned, the new ones cannot be joined to them.
-  if (!known?.isLong || known.transactions[0].height < newest.from_height) return newest;
-  const fresh = newest.transactions.findIndex(({ id }) => id === known.transactions[0].id);
-  // With too many new ones, some would be missing in between. Then the list stays as it is.
-  if (fresh < 0) return { ...known, error: undefined };
-  const transactions = [...newest.transactions.slice(0, fresh), ...known.transactions];
-  return { ...known, transactions, to_height: newest.to_height, error: undefined };
+  if (!known?.length) return newest;
+  const fresh = overlapAt(newest, known);
+  // The known ones are pruned, or too far back to be joined to the new ones.
+  if (fresh < 0) return { ...newest, length: newest.transactions.length };
+  const all = [...newest.transactions.slice(0, fresh), ...known.transactions];
+  const kept = all.slice(0, known.length + NEWER_MAX);
+  const { height, index } = kept[kept.length - 1];
+  const next = kept.length < all.length ? `${height}-${index}` : known.next;
+  return { ...known, transactions: kept, next, to_height: newest.to_height, error: undefined };
 }

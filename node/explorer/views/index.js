@@ -1,6 +1,7 @@
 // The pages by the first part of their addresses.
 //
-// A view shows what it has loaded. If it is live, it is loaded again after new blocks.
+// A view shows what it has loaded. It is loaded again when the network has news, at most once a second. If its
+// data has a count of `requests`, the pause grows with it.
 
 import { account } from './account.js';
 import { block } from './block.js';
@@ -12,6 +13,7 @@ import { now } from './now.js';
 import { program } from './program.js';
 import { savedProof } from './proof.js';
 import { record } from './record.js';
+import { reference } from './reference.js';
 import { results } from './search.js';
 import { snapshot } from './snapshot.js';
 import { snapshots } from './snapshots.js';
@@ -33,7 +35,7 @@ import { verification } from './verification.js';
  * @typedef {object} View
  * @property {(context: Context) => Promise<any>} [load]
  * @property {(context: Context, data: any) => Content} show
- * @property {(data: any) => boolean} [isLive]
+ * @property {(summary: Summary, data: any) => string} [newsOf] narrows the news that make it out of date (`network/news.js`)
  */
 
 /** @type {Record<string, View>} */
@@ -47,6 +49,7 @@ export const views = {
   space,
   program,
   record,
+  reference,
   snapshots,
   snapshot,
   changes,

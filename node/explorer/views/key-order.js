@@ -1,6 +1,7 @@
 // The records of a space in the order of their keys, and the form that selects a range of them.
 
 import { h } from '../lib/element.js';
+import { keysSpelled } from '../lib/keys.js';
 import { list } from './list.js';
 
 const FIELDS = { prefix: 'Keys begin with', fromKey: 'From key', toKey: 'To key' };
@@ -8,21 +9,31 @@ const FIELDS = { prefix: 'Keys begin with', fromKey: 'From key', toKey: 'To key'
 export const keyOrder = {
   /**
    * `page` has the first records by their hashes. If these are all, it proves that none is missing.
-   * @type {(client: Chain['client'], space: string, page: any, local: any) => Promise<{ records: any[], hasMore: boolean, remark: string }>}
+   * @type {(client: Client, space: string, page: any, local: any) =>
+   *   Promise<{ records: any[], listed: import('./list.js').Listed, remark?: string, nothing?: string }>}
    */
   async load(client, space, page, local) {
-    const range = Object.fromEntries(Object.entries(local.range ?? {}).filter(([, given]) => given));
-    const isAll = Object.keys(range).length === 0;
-    if (isAll && page.next_after === null) {
-      return { records: page.records.toSorted((a, b) => (a.key_hex < b.key_hex ? -1 : 1)), hasMore: false, remark: '' };
-    }
+    const [part, { height }] = [list.part(local, 'Records'), page];
+    const { limit, start } = part;
+    const { reverse, ...typed } = Object.fromEntries(Object.entries(local.range ?? {}).filter(([, given]) => given));
+    const isAll = Object.keys(typed).length === 0;
+    /** @type {(records: any[], next: any, remark?: string) => any} */
+    const found = (records, next, remark) => ({ records, listed: { part, length: records.length, next }, remark });
+    if (isAll && !reverse && !start && page.next_after === null) return found(page.records.toSorted((a, b) => (a.key_hex < b.key_hex ? -1 : 1)), null);
+    /** `reading` picks one of the keys that a typed text can mean. @type {(reading: number) => ReturnType<Client['range']>} */
+    const read = (reading) => {
+      const bounds = Object.fromEntries(Object.entries(typed).map(([name, given]) => [name, keysSpelled(given).at(reading)]));
+      return client.range(space, { ...bounds, ...(start && { [reverse ? 'toKey' : 'fromKey']: start }), reverse, height, limit });
+    };
     try {
-      const { records, next } = await client.range(space, { ...range, height: page.height, limit: list.length(local, 'Records') });
-      return { records, hasMore: next !== null, remark: 'a node says that none is missing' };
+      let range = await read(0);
+      if (range.records.length === 0 && Object.values(typed).some((given) => keysSpelled(given).length > 1)) range = await read(-1);
+      return { ...found(range.records, range.next, 'a node says that none is missing'), nothing: isAll ? undefined : 'No key is in this range.' };
     } catch (/** @type {any} */ error) {
       // No URL can name some spaces.
       if (!isAll || error.code !== 'bad_request') throw error;
-      return { records: page.records, hasMore: true, remark: 'not sorted' };
+      const unsorted = start ? await client.records(space, { height, limit, after: start }) : page;
+      return found(unsorted.records, unsorted.next_after, 'not sorted');
     }
   },
 
@@ -30,6 +41,8 @@ export const keyOrder = {
   show({ local, reload }) {
     const set = (name, given) => {
       local.range = { ...local.range, [name]: given };
+      // The list starts over.
+      delete local.Records;
       reload();
     };
     const field = ([name, label]) =>

@@ -3,7 +3,8 @@
 import { h } from '../lib/element.js';
 import { link } from '../lib/routes.js';
 import { asSentence, count } from '../lib/text.js';
-import { command, firstKept, hash, heading, notCurrent, oldAge, proof, withCommands } from './parts.js';
+import { inBlocks, inState, lacksOlderBlocks, subjectOf, whoWasAsked } from './absence.js';
+import { command, firstKept, hash, heading, oldAge, otherPage, proof, withCommands } from './parts.js';
 
 /** @type {() => Content} */
 export const notFound = () => heading('There is no such page', h('a', { href: link('') }, 'Go to the first page'));
@@ -18,20 +19,34 @@ const TITLES = {
   ambiguous_prefix: 'This prefix is ambiguous',
 };
 
-/** @type {(error: any, context: Context) => Content} */
-export function failure({ code, message, help, details }, context) {
-  const { chain } = context;
+/** `network` is the summary from the time of the question. @type {(error: any, context: Context, network?: Summary) => Content} */
+export function failure(error, context, network = context.network) {
+  const { code, message, help, details } = error;
   if (details?.protocol) {
     return heading(`This page does not know protocol ${details.protocol}`, 'Reload it from a node whose binary supports this protocol.');
   }
-  // A node can prove that something does not exist.
-  const isProven = code === 'not_found' && Boolean(details?.verified);
-  const title = isProven ? 'Not found' : (TITLES[code] ?? 'This did not work');
+  const elsewhere = code === 'unreachable' && otherPage(context.network);
+  if (elsewhere) return heading('This page can no longer ask any node', elsewhere);
+  const words = withCommands(`${asSentence(`${message}`)} ${asSentence(`${help ?? ''}`)}`);
+  if (code === 'not_found') return absence(details ?? {}, words, context, network);
+  const title = h('span', { class: code === 'verification_failed' ? 'bad' : null }, TITLES[code] ?? 'This did not work');
+  return heading(title, words, code === 'pruned' && firstKept(context));
+}
+
+/** @type {(details: any, words: Content, context: Context, network: Summary) => Content} */
+function absence(details, words, context, network) {
+  const { chain, route } = context;
+  const lookedUp = ['Looked up ', subjectOf(route), ' '];
+  // A node can prove that the state has no such entry.
+  if (details.height !== undefined) return heading(details.verified ? 'Not found' : TITLES.not_found, words, [lookedUp, inState(details, context)]);
+  const first = details.first_height_searched;
+  const lacksBlocks = lacksOlderBlocks(network, chain, first);
   return heading(
-    h('span', { class: code === 'verification_failed' ? 'bad' : null }, title),
-    withCommands(`${asSentence(`${message}`)} ${asSentence(`${help ?? ''}`)}`),
-    (code === 'pruned' || (code === 'not_found' && !isProven)) && firstKept(context),
-    code === 'not_found' && chain && [context.route.at === undefined && notCurrent(details?.time), proof(isProven, chain)],
+    lacksBlocks ? 'Not found, but older blocks are not stored here' : TITLES.not_found,
+    words,
+    [lookedUp, inBlocks(network, first), ' · ', proof(false, chain)],
+    whoWasAsked(network),
+    lacksBlocks && firstKept(context),
   );
 }
 

@@ -19,8 +19,6 @@ const nodeOf = ({ route, network }) => network.nodes.find(({ name }) => name ===
 
 /** @type {View} */
 export const node = {
-  isLive: () => true,
-
   async load(context) {
     const found = nodeOf(context);
     const ask = (/** @type {string} */ path) => (found?.answers ? askNode(found, path).catch(() => null) : null);

@@ -13,8 +13,6 @@ import { tokenForm } from './token.js';
 
 /** @type {View} */
 export const nodes = {
-  isLive: () => true,
-
   async load({ network }) {
     const [past, connected] = await Promise.all([outages.load(network), members.load(network)]);
     return { ...past, connected };

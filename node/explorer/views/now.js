@@ -12,10 +12,11 @@ import { count, counted, duration, listed, rough, size } from '../lib/text.js';
 import { isLoopback } from '../network/access.js';
 import { describeFault, HEAL } from '../network/faults.js';
 import { headline } from '../network/headline.js';
+import { revival } from '../network/links.js';
 import { differsAt } from '../network/roots.js';
 import { agreement } from './agreement.js';
 import { blockTable } from './blocks.js';
-import { accounts, card, command, empty, heading, transactions, withCommands } from './parts.js';
+import { accounts, card, command, empty, heading, otherPage, transactions, withCommands } from './parts.js';
 
 /** A chain that pauses for longer may have stopped. */
 const PAUSE_MAX_MS = 3000;
@@ -61,6 +62,8 @@ function title(network) {
   const details = parts.filter(({ isDetail }) => isDetail).map(show);
   const odd = network.nodes.find((node) => node.answers && differsAt(node));
   if (odd) details.push(h('span', null, ' ', h('a', { href: link('difference', differsAt(odd) ?? 0, odd.name) }, 'See the entries that differ →')));
+  const elsewhere = !network.nodes.some(({ answers }) => answers) && otherPage(network);
+  if (elsewhere) details.push(h('span', null, ' ', elsewhere));
   return heading(
     h('span', { role: 'status' }, parts.filter(({ isDetail }) => !isDetail).map(show)),
     details.length > 0 && h('span', { class: 'details', role: 'status' }, details),
@@ -135,7 +138,7 @@ function lastBlock({ network, names }) {
       'p',
       { class: 'caption' },
       down.length === 1 ? `If ${down[0].name} runs on your machine, start it again: ` : 'If they run on your machine, start them again: ',
-      down.map(({ name }) => [command(`tintype testnet start ${name}`), ' ']),
+      down.flatMap((node) => revival(node) ?? []).map((line) => [command(line), ' ']),
     );
   if (!certificate) return null;
   const { height, proposer, signers, round } = certificate;

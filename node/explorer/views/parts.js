@@ -6,6 +6,7 @@ import { h } from '../lib/element.js';
 import { atHeight, link } from '../lib/routes.js';
 import { account, foreign, sentence } from '../lib/sentences.js';
 import { count, duration, listed, moment, short } from '../lib/text.js';
+import { hasShutOut } from '../network/nodes.js';
 
 /** The first lines of a page. @type {(title: Content, ...below: Content[]) => Content} */
 export const heading = (title, ...below) =>
@@ -157,6 +158,12 @@ function row(transaction, names, hasTime) {
 /** A link to the page of a node, with its color. @type {(node: NetworkNode) => Content} */
 export const nodeLink = ({ name, number }) =>
   h('a', { class: 'node-link', href: link('node', name) }, h('span', { class: `dot ${colorOf(number)}` }), foreign(name));
+
+/** A link to the page of a node that runs, but no longer allows this one. @type {(network: Summary) => Content} */
+export function otherPage({ nodes }) {
+  const node = nodes.find(hasShutOut);
+  return node && h('a', { href: `${node.url}/${link('')}` }, 'Open the page of ', foreign(node.name), ' →');
+}
 
 /** Null if there are none. @type {(nodes: NetworkNode[]) => Content} */
 export const nodeLinks = (nodes) => (nodes.length > 0 ? listed(nodes.map(nodeLink)) : null);

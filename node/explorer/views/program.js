@@ -37,8 +37,6 @@ async function readCode(client, { address, code_hash, code_bytes, height }) {
 
 /** @type {View} */
 export const program = {
-  isLive: () => true,
-
   async load({ route, chain, local }) {
     const { client } = chain;
     const found = await readProgram(client, text(route.names[0]), route.at);

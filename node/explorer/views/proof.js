@@ -4,11 +4,13 @@ import { hasCryptography } from '../../clients/javascript/src/hash.js';
 import { genesisIn, stringifyExactly } from '../../clients/javascript/src/http.js';
 import { trustGenesis } from '../../clients/javascript/src/light.js';
 import { verifyAnswer } from '../../clients/javascript/src/saved-proof.js';
+import { download } from '../lib/download.js';
 import { takeDropped } from '../lib/dropped.js';
 import { h } from '../lib/element.js';
 import { link } from '../lib/routes.js';
 import { foreign, sentence } from '../lib/sentences.js';
-import { asSentence, count, short, shortened } from '../lib/text.js';
+import { asSentence, count, short } from '../lib/text.js';
+import { longText } from './long-text.js';
 import { card, command, facts, hash, heading, time, withCommands } from './parts.js';
 
 /** As for `tintype verify answer`. */
@@ -23,9 +25,7 @@ export function saveProofButton(id, { chain, local, redraw }) {
   if (!hasCryptography()) return h('p', { class: 'caption' }, NO_CRYPTOGRAPHY, ' Save its proof with ', command(`tintype query tx ${id} --proof --json`));
   const save = async () => {
     try {
-      const href = URL.createObjectURL(new Blob([await chain.client.saveProof({ transaction: id })], { type: 'application/json' }));
-      Object.assign(document.createElement('a'), { href, download: `proof-${short(id)}.json` }).click();
-      setTimeout(URL.revokeObjectURL, 60_000, href);
+      download(`proof-${short(id)}.json`, await chain.client.saveProof({ transaction: id }), 'application/json');
       local.saveError = null;
     } catch (/** @type {any} */ error) {
       local.saveError = error.message;
@@ -115,7 +115,8 @@ function genesisSource(file, { trust }) {
 }
 
 /** @type {(answer: import('../../clients/javascript/src/saved-proof.js').VerifiedAnswer, file: string, context: Context) => Content} */
-function provenCard({ proven, not_proven, height, state_root, time: stateTime }, file, { names, local }) {
+function provenCard({ proven, not_proven, height, state_root, time: stateTime }, file, context) {
+  const { names, local } = context;
   const { sender, operations, failure } = proven;
   // The names and the unit are those of this node's chain.
   const story = operations && !local.genesis && sentence({ sender, operations, outcome: failure ?? 'applied' }, names);
@@ -132,6 +133,6 @@ function provenCard({ proven, not_proven, height, state_root, time: stateTime },
       ['state root', hash(state_root)],
       ['not proven', not_proven.length > 0 ? foreign(not_proven.join(', ')) : null],
     ]),
-    h('pre', null, shortened(lines.join('\n'), PROVEN_LENGTH_MAX)),
+    longText(context, 'proven', lines.join('\n'), PROVEN_LENGTH_MAX, (shown) => h('pre', null, shown)),
   );
 }

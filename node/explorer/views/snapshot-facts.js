@@ -13,8 +13,8 @@ const IDS_MAX = 20_000;
 const PAUSE_MS = 2000;
 const AT_ONCE = 4;
 
-/** What is known by chain and height. @type {Map<string, Map<number, SnapshotFacts>>} */
-const known = new Map();
+/** What is known by height. The page opens a new `Chain` when the history is replaced. @type {WeakMap<Chain, Map<number, SnapshotFacts>>} */
+const known = new WeakMap();
 let mayReadAt = 0;
 
 /**
@@ -22,8 +22,8 @@ let mayReadAt = 0;
  * @type {(chain: Chain, heights: number[], redraw: () => void) => Map<number, SnapshotFacts>}
  */
 export function snapshotFacts(chain, heights, redraw) {
-  const facts = known.get(chain.id) ?? new Map();
-  known.set(chain.id, facts);
+  const facts = known.get(chain) ?? new Map();
+  known.set(chain, facts);
   for (const height of heights) if (!facts.has(height)) facts.set(height, {});
   if (Date.now() < mayReadAt || heights.every((height) => facts.get(height).waiting !== undefined)) return facts;
   mayReadAt = Infinity;

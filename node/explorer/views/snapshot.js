@@ -10,6 +10,7 @@ import { holders, readPicture } from '../lib/picture.js';
 import { atHeight, link, text } from '../lib/routes.js';
 import { firstSupply, moneyAt } from '../lib/supply.js';
 import { count, counted, listed, size } from '../lib/text.js';
+import { anyNews, whoDiffers } from '../network/news.js';
 import { readSnapshots } from '../network/root-reader.js';
 import { snapshotFacts } from './snapshot-facts.js';
 import { chunksCard, holdersCard, readChunks, readHolders } from './snapshot-holders.js';
@@ -21,11 +22,14 @@ const [SHOWN, MORE] = [30, 100];
 const DEMO = 'demo';
 /** Until then, nodes still write the snapshot and report for its picture. */
 const SETTLED_BLOCKS = 10;
+/** A picture closes after 32 blocks, or after one for each validator. */
+const REPORT_BLOCKS_MAX = 256;
 const HELP = 'choose another height under “Snapshots”';
 
 /** @type {View} */
 export const snapshot = {
-  isLive: (data) => Boolean(data?.isRecent),
+  // This page takes many requests. Once it has settled, only its holders change, as nodes delete old snapshots.
+  newsOf: (summary, { isRecent }) => (isRecent ? anyNews(summary) : `${summary.snapshots.at(-1)} ${whoDiffers(summary)}`),
 
   async load(context) {
     const { route, chain, network, local } = context;
@@ -46,7 +50,8 @@ export const snapshot = {
     const { spaces } = kept ? await client.get(`/v1/spaces?height=${height}`).catch(() => ({ spaces: [] })) : { spaces: [] };
     const city = spaces.some(({ name }) => name === DEMO) ? await client.records(DEMO, { height }).catch(() => null) : null;
     const money = kept ? await client.ask((node) => moneyAt(node, height, kept.entries)).catch(() => null) : null;
-    const isRecent = network.height < height + SETTLED_BLOCKS || (heights.at(-1) === height && !picture?.complete);
+    const mayGrow = heights.at(-1) === height && !(picture?.complete && picture.silent.length === 0) && network.height < height + REPORT_BLOCKS_MAX;
+    const isRecent = network.height < height + SETTLED_BLOCKS || mayGrow || waited.some((/** @type {any} */ one) => one.status === 'pending');
     return { height, picture, heights, certified, holding, waited, city, kept, money, isRecent };
   },
 
@@ -89,9 +94,13 @@ export const snapshot = {
 };
 
 /** @type {(picture: import('../lib/picture.js').Picture, context: Context) => Content} */
-function summary({ waiting, complete, missing }, { names }) {
+function summary({ waiting, complete, missing, silent }, { names }) {
   const number = waiting.length;
-  const unknown = !complete && [' There is no report of ', listed(missing.map((node) => names.of(node))), ', so there may be more.'];
+  const named = (/** @type {string[]} */ nodes) => listed(nodes.map((node) => names.of(node)));
+  const unknown = [
+    !complete && [' There is no report of ', named(missing), ', so there may be more.'],
+    silent.length > 0 && h('span', { class: 'soft' }, ' Followers that had left or were down: ', named(silent), '.'),
+  ];
   if (number === 0) return ['No transaction was pending.', unknown];
   const copies = number > 1 && ' Each node keeps a copy of those that it knows.';
   return [`${counted(number, 'transaction')} ${number === 1 ? 'was' : 'were'} pending.`, copies, unknown];

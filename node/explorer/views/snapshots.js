@@ -17,8 +17,6 @@ const EXPLANATIONS = [
 
 /** @type {View} */
 export const snapshots = {
-  isLive: () => true,
-
   load: ({ chain, network }) => readSnapshots(chain.client, network.earliest),
 
   show({ chain, redraw, local }, { kept, heights }) {

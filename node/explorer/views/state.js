@@ -16,19 +16,24 @@ const SNAPSHOTS_MAX = 12;
 export const state = {
   async load({ chain, route, local }) {
     const { client, genesis } = chain;
-    const spaces = await client.spaces({ height: route.at, limit: list.length(local, 'Spaces') });
+    const [spacesPart, accountsPart] = [list.part(local, 'Spaces'), list.part(local, 'Accounts')];
+    const spaces = await client.spaces({ height: route.at, limit: spacesPart.limit, after: spacesPart.start });
     const { height } = spaces;
     const arePrograms = await Promise.all(spaces.spaces.map(hasProgram));
-    const page = await client.accounts({ height, limit: list.length(local, 'Accounts') });
+    const page = await client.accounts({ height, limit: accountsPart.limit, after: accountsPart.start });
     const known = genesis.accounts.slice(0, NAMED_MAX).map(({ address }) => client.account(address, { height }));
     const [{ snapshots }, ...named] = await Promise.all([client.get('/v1/snapshots'), ...known]);
     const heights = snapshots.map((snapshot) => snapshot.height).sort((a, b) => b - a);
     const others = page.accounts.filter(({ address }) => !named.some((one) => one.address === address));
     const verified = [spaces, page, ...named].every((answer) => answer.verified);
-    return { spaces, arePrograms, accounts: [...named, ...others], hasMore: page.next_after !== null, height, verified, heights };
+    const listed = {
+      spaces: { part: spacesPart, length: spaces.spaces.length, next: spaces.next_after },
+      accounts: { part: accountsPart, length: page.accounts.length, next: page.next_after },
+    };
+    return { spaces, arePrograms, accounts: accountsPart.before ? others : [...named, ...others], listed, height, verified, heights };
   },
 
-  show(context, { spaces, arePrograms, accounts, hasMore, height, verified, heights }) {
+  show(context, { spaces, arePrograms, accounts, listed, height, verified, heights }) {
     const { chain, names, route } = context;
     const spaceRow = ({ space: name, owner, records }, at) =>
       h(
@@ -56,10 +61,10 @@ export const state = {
       h(
         'div',
         { class: 'column half' },
-        list.show(context, 'Spaces', spaces.spaces.map(spaceRow), spaces.next_after !== null, noSpaces, 'records as counted by a node'),
+        list.show(context, 'Spaces', spaces.spaces.map(spaceRow), listed.spaces, noSpaces, 'records as counted by a node'),
         heights.length > 0 && earlier(heights, route.at),
       ),
-      h('div', { class: 'column half' }, list.show(context, 'Accounts', accounts.map(accountRow), hasMore, 'There are none.')),
+      h('div', { class: 'column half' }, list.show(context, 'Accounts', accounts.map(accountRow), listed.accounts, 'There are none.')),
     ];
   },
 };

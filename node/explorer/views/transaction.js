@@ -4,25 +4,27 @@ import { stringifyExactly } from '../../clients/javascript/src/http.js';
 import { usesPrograms } from '../../clients/javascript/src/meaning.js';
 import { h } from '../lib/element.js';
 import { text } from '../lib/routes.js';
-import { account, describe, foreign, reason, sentence } from '../lib/sentences.js';
-import { count, shortened } from '../lib/text.js';
+import { account, describe, failureMessage, foreign, reason, sentence } from '../lib/sentences.js';
+import { count, listed } from '../lib/text.js';
+import { anyNews, noNews } from '../network/news.js';
 import { askNode, survey } from '../network/survey.js';
+import { longText } from './long-text.js';
 import { movementsOfTransaction } from './movements.js';
 import { block, card, certifiers, facts, hash, heading, nodeLinks, proof, time } from './parts.js';
 import { saveProofButton } from './proof.js';
 
 const JSON_LENGTH_MAX = 2000;
 
-/** @type {(value: unknown) => Content} */
-const json = (value) => h('code', null, foreign(shortened(stringifyExactly(value), JSON_LENGTH_MAX)));
+/** @type {(context: Context, name: string, value: unknown) => Content} */
+const json = (context, name, value) => longText(context, name, stringifyExactly(value), JSON_LENGTH_MAX, (shown) => h('code', null, foreign(shown)));
 
-/** @type {(receipt: import('../../clients/javascript/src/programs.js').Receipt, names: Names) => [string, Content][]} */
-const receiptFacts = ({ error, calls, events, fuel, fee }, names) => [
+/** @type {(receipt: import('../../clients/javascript/src/programs.js').Receipt, context: Context) => [string, Content][]} */
+const receiptFacts = ({ error, calls, events, fuel, fee }, context) => [
   ['failure', error && [foreign(error.message), ` (${error.kind})`]],
-  ['results', calls.length > 0 ? calls.map(({ result }) => h('div', null, json(result))) : null],
-  ['events', events.length > 0 ? events.map(({ name, data }) => h('div', null, `${name} `, json(data))) : null],
+  ['results', calls.length > 0 ? calls.map(({ result }, at) => h('div', null, json(context, `result ${at}`, result))) : null],
+  ['events', events.length > 0 ? events.map(({ name, data }, at) => h('div', null, `${name} `, json(context, `event ${at}`, data))) : null],
   ['fuel', count(fuel)],
-  ['fee', fee > 0 ? names.amount(fee) : null],
+  ['fee', fee > 0 ? context.names.amount(fee) : null],
 ];
 
 /** @type {(holders: Map<string, boolean>, context: Context) => Content} */
@@ -50,18 +52,42 @@ function certificateCard({ id, height, certified }, context) {
   return card('half', 'Certificate', certified && proof(certified.verified, context.chain), rows, saveProofButton(id, context));
 }
 
+/** @type {(context: Context, id: string) => Promise<Map<string, boolean>>} */
+const findHolders = (context, id) => survey(context, async (node) => (await askNode(node, `/v1/transactions/${id}`))?.status === 'pending');
+
+/**
+ * A transaction that no node knows is not lost if those that held it have stopped answering.
+ * @type {(context: Context, error: any) => Promise<any>}
+ */
+async function withSilentHolders(context, error) {
+  const { held } = context.local;
+  if (error.code !== 'not_found' || !held) throw error;
+  const holders = await findHolders(context, held.id);
+  const silent = [...held.by].filter((name) => !holders.has(name));
+  if (silent.length === 0) throw error;
+  const who = `${listed(silent).join('')}, which ${silent.length === 1 ? 'does' : 'do'} not answer now`;
+  return { ...held, holders, status: 'unknown', message: `It was pending only at ${who}. It may still be committed after a restart, so do not send it again.` };
+}
+
 /** @type {View} */
 export const transaction = {
-  /** It may be in the next block. */
-  isLive: (found) => ['pending', 'unknown'].includes(found?.status),
+  newsOf: (summary, { certified }) => (certified ? noNews() : anyNews(summary)),
 
   async load(context) {
-    const { route, chain } = context;
+    const { route, chain, local } = context;
     /** @type {any} */
-    const found = await chain.client.transaction(text(route.names[0]));
+    let found;
+    try {
+      found = await chain.client.transaction(text(route.names[0]));
+    } catch (error) {
+      return withSilentHolders(context, error);
+    }
     if (!found.height) {
-      const isPendingAt = async (/** @type {NetworkNode} */ node) => (await askNode(node, `/v1/transactions/${found.id}`))?.status === 'pending';
-      return { ...found, holders: ['pending', 'unknown'].includes(found.status) && (await survey(context, isPendingAt)) };
+      if (!['pending', 'unknown'].includes(found.status)) return found;
+      const holders = await findHolders(context, found.id);
+      const earlier = [...(local.held?.by ?? [])].filter((name) => !holders.has(name));
+      local.held = { ...found, by: new Set([...earlier, ...[...holders.keys()].filter((name) => holders.get(name))]) };
+      return { ...found, holders };
     }
     if (usesPrograms(found.operations ?? [])) found.receipt = await chain.client.receipt(found.id);
     const certified = await chain.certified(found.height).catch(() => null);
@@ -70,7 +96,7 @@ export const transaction = {
 
   show(context, found) {
     const { chain, names } = context;
-    const { status, code, message, height, operations, sender, receipt } = found;
+    const { status, code, message, height, operations, sender, receipt, failed_operation } = found;
     const isOpen = ['pending', 'unknown'].includes(status);
     const until = found.last_valid ? `. It may still be committed until height ${count(found.last_valid)}` : '';
     const fate = {
@@ -81,7 +107,7 @@ export const transaction = {
     }[/** @type {string} */ (status)];
     return [
       heading(
-        operations ? sentence({ sender, operations, outcome: (!isOpen && code) || 'applied', status: isOpen ? 'pending' : status }, names) : `Transaction ${found.id.slice(0, 8)}`,
+        operations ? sentence({ sender, operations, failed_operation, outcome: (!isOpen && code) || 'applied', status: isOpen ? 'pending' : status }, names) : `Transaction ${found.id.slice(0, 8)}`,
         [
           h('span', { class: status === 'failed' ? 'bad' : null }, fate),
           found.time && [' · ', time(found.time)],
@@ -89,7 +115,7 @@ export const transaction = {
           proof(found.verified, chain),
         ],
         // The others have been explained above.
-        ['failed', 'unknown'].includes(status) && !receipt?.error && message,
+        ['failed', 'unknown'].includes(status) && !receipt?.error && message && failureMessage(found, names),
       ),
       operations?.length > 1 &&
         card(
@@ -99,10 +125,10 @@ export const transaction = {
           h(
             'ol',
             null,
-            operations.map((operation) => h('li', null, describe(operation, names, isOpen))),
+            operations.map((operation, at) => h('li', null, describe(operation, names, status !== 'committed'), at === failed_operation && h('span', { class: 'bad' }, ' · this one failed'))),
           ),
         ),
-      receipt && card('half', 'Receipt', proof(receipt.verified, chain), facts(receiptFacts(receipt, names))),
+      receipt && card('half', 'Receipt', proof(receipt.verified, chain), facts(receiptFacts(receipt, context))),
       found.holders && holdersCard(found.holders, context),
       height && certificateCard(found, context),
       height && movementsOfTransaction(found.movements, names),
