@@ -11,7 +11,7 @@ use recovery::archive::completeness::Completeness;
 
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct CompletenessArgs {
-    /// Fail with exit code 4 if anything is missing, even a validator's report or a pending transaction
+    /// Fail with exit code 4 if anything is missing, even a node's report or a pending transaction
     #[arg(long, overrides_with = "allow_incomplete")]
     pub require_complete: bool,
     /// Continue although committed blocks are missing, or damage may hide some
@@ -26,10 +26,13 @@ impl CompletenessArgs {
     /// `incomplete` if committed data is missing, or anything with `--require-complete`.
     pub fn check(self, context: &Context, found: &Completeness) -> Result<bool> {
         let list = |nodes: &[Address]| Names::of(&context.dir).list(nodes);
-        if !found.silent_followers.is_empty() {
-            let silent = list(&Vec::from_iter(found.silent_followers.clone()));
+        let mut found = found.clone();
+        found.expect_followers(|node| context.dir.has_node(node));
+        let gone = Vec::from_iter(found.silent_followers.difference(&found.missing).copied());
+        if !gone.is_empty() {
             context.out.note(&format!(
-                "note: followers that had left or were down have not reported what was pending with them: {silent}"
+                "note: there is no report of followers that have probably left, because this folder does not know them: {}",
+                list(&gone)
             ));
         }
         let gaps = found.gaps(list);

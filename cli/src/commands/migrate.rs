@@ -83,7 +83,7 @@ pub fn run(context: &Context, args: &MigrateArgs) -> Result {
         };
         let mut recovery = recover(&sources, &options, workspace)?;
         let genesis = migration.genesis(&mut recovery)?;
-        warn(context, &recovery, args.completeness).map(|()| (recovery, genesis))
+        warn(context, &mut recovery, args.completeness).map(|()| (recovery, genesis))
     };
     if args.dry_run {
         let (recovery, genesis) = load(None)?;

@@ -20,7 +20,10 @@ use crate::{
     failure::{Failure, Result},
     testnet::Testnet,
 };
-use ledger::{genesis::Genesis, hash::ChainId};
+use ledger::{
+    genesis::Genesis,
+    hash::{Address, ChainId},
+};
 use node::config::{ConfigError, NodeDir, Remote, read_remotes, remotes_file};
 use std::{
     ffi::OsStr,
@@ -107,6 +110,16 @@ impl Home {
             }
             error => error.into(),
         })
+    }
+
+    /// Whether this is the address of a node of this folder, or of one of its remotes.
+    pub fn has_node(&self, address: &Address) -> bool {
+        let of_testnet = self.files().nodes().unwrap_or_default().into_iter();
+        let local = of_testnet.map(|node| node.dir).chain(self.own_node());
+        let local = local.filter_map(|dir| Some(dir.key().ok()?.public_key()));
+        let remotes = self.remotes().unwrap_or_default().into_iter();
+        let mut keys = local.chain(remotes.filter_map(|remote| remote.public_key));
+        keys.any(|key| key.address() == *address)
     }
 
     pub fn address_book(&self) -> Arc<AddressBook> {

@@ -82,15 +82,6 @@ impl Picture {
             reports,
         }
     }
-
-    /// Splits `missing` into the nodes that make the picture incomplete, and the silent followers.
-    ///
-    /// The chain expects a follower for 128 pictures after its last report, and cannot tell whether
-    /// it has left. Followers come and go freely, so one that sends nothing is not a fault.
-    pub fn missing_and_silent(&self) -> (Vec<Address>, Vec<Address>) {
-        let silent = self.certified.absent_others();
-        self.missing.iter().partition(|node| !silent.contains(node))
-    }
 }
 
 impl From<&PicturePart> for NodePart {

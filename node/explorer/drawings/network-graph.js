@@ -87,13 +87,15 @@ export function networkGraph(summary) {
 
 /** @type {(summary: Summary, sides: NetworkNode[][], label: string) => Content} */
 function ring(summary, sides, label) {
-  const nodes = sides.flat();
+  // A sentry is drawn beside its validator.
+  const placeOf = (/** @type {NetworkNode} */ node) => (summary.nodes.find(({ sentry }) => sentry === node.name) ?? node).index;
+  const nodes = sides.flatMap((side) => side.toSorted((a, b) => placeOf(a) - placeOf(b)));
   const radius = nodes.length > 4 ? 19 : 25;
   return drawing('network-graph', nodes.length > 5 ? 330 : nodes.length > 4 ? 280 : 250, label, (width, height) => {
     const margin = { x: Math.max(radius + (width < 400 ? 82 : 95), width / 2 - 190), y: radius + (nodes.length === 4 ? 8 : 36) };
     const at = places(nodes.length, width, height, margin);
     const ends = summary.nodes.map((node) => ({ ...at[nodes.indexOf(node)], name: node.name, isFailing: isFailing(node) }));
-    const outline = (/** @type {NetworkNode[]} */ side) => side.map((node) => at[nodes.indexOf(node)]).map(({ x, y }) => `${x} ${y}`);
+    const outline = (/** @type {NetworkNode[]} */ side) => at.filter((_, index) => side.includes(nodes[index])).map(({ x, y }) => `${x} ${y}`);
     // Labels are outside the ring, where no links are.
     const labelAt = (/** @type {Point} */ { x, y }) => {
       const aside = x - width / 2;

@@ -1,10 +1,10 @@
 // How the pages spell the keys of records, and which keys a typed text can mean.
 
-import { toBytes } from '../../clients/javascript/src/hex.js';
+import { toBytes, toText } from '../../clients/javascript/src/hex.js';
 import { unescaped } from './text.js';
 
-/** A key that is not text is spelled in hex. @type {(record: { key?: string | null, key_hex: string }) => string} */
-export const spelled = ({ key, key_hex }) => key ?? `0x${key_hex}`;
+/** A key that is not text is spelled in hex. The API's own `key` replaces such bytes. @type {(key_hex: string) => string} */
+export const spelled = (key_hex) => toText(key_hex) ?? `0x${key_hex}`;
 
 /**
  * The text itself comes first, because `0xff` is also an ordinary key.

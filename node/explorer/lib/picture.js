@@ -8,9 +8,9 @@ import { provenEntry } from '../../clients/javascript/src/state.js';
 
 /**
  * What waited at a height. `parts` says how many waited with each node, and `in_flight` what a node had accepted and another did not have yet.
- * `missing` are the nodes without a complete report, except the followers that have sent nothing. The chain expects those for 128 pictures
- * after they have left, so they are only listed as `silent`. `waiting` has the first digits of an id where no report has all of them.
- * @typedef {{ height: number, complete: boolean, missing: string[], silent: string[], waiting: string[], parts: { node: string, waiting: number }[],
+ * `missing` are the nodes without a complete report, except the followers that have left, which are `gone`. The chain expects
+ * those for 128 more pictures. `waiting` has the first digits of an id where no report has all of them.
+ * @typedef {{ height: number, complete: boolean, missing: string[], gone: string[], waiting: string[], parts: { node: string, waiting: number }[],
  *   in_flight: { from: string, to: string, transactions: string[] }[], verified: boolean }} Picture
  */
 
@@ -39,24 +39,25 @@ function withPrefixes(ids, prefixes) {
   return [...new Set([...ids, ...prefixes.filter((prefix) => !known.has(prefix))])];
 }
 
-/** @type {(chain: Chain, height: number) => Promise<Picture>} */
-export async function readPicture(chain, height) {
+/** @type {(chain: Chain, height: number, nodes: NetworkNode[]) => Promise<Picture>} */
+export async function readPicture(chain, height, nodes) {
   const { proof, header, certificate } = await chain.client.get('/v1/pictures?proof=true');
   // A picture grows for some blocks. So it is read after its proof, and not the other way round.
   const shown = await chain.client.get(`/v1/pictures/${height}?proof=true`);
   const verified = await chain.verified(header, certificate);
   if (!verified || !(await isCertified(shown.certified, height, verified.state_root, proof))) {
-    return withSilent({ ...shown, waiting: allWaiting(shown), verified: false });
+    return withoutGone({ ...shown, waiting: allWaiting(shown), verified: false }, nodes);
   }
   // From here on, only the reports count, and not what the node says about them.
-  return withSilent({ ...shown, height, ...(await readReports(shown.certified, shown.reports ?? [])), verified: true });
+  return withoutGone({ ...shown, height, ...(await readReports(shown.certified, shown.reports ?? [])), verified: true }, nodes);
 }
 
-/** As `Picture::missing_and_silent` in node/api-types. @type {(picture: any) => Picture} */
-function withSilent(picture) {
+/** A follower has left if it has sent nothing, and is not among the nodes. The commands have the same rule. @type {(picture: any, nodes: NetworkNode[]) => Picture} */
+function withoutGone(picture, nodes) {
   const silent = picture.certified.reports.filter(({ is_validator, pages }) => !is_validator && pages.length === 0).map(({ node }) => node);
-  const missing = picture.missing.filter((/** @type {string} */ node) => !silent.includes(node));
-  return { ...picture, complete: missing.length === 0, missing, silent };
+  const gone = silent.filter((/** @type {string} */ node) => !nodes.some(({ address }) => address === node));
+  const missing = picture.missing.filter((/** @type {string} */ node) => !gone.includes(node));
+  return { ...picture, complete: missing.length === 0, missing, gone };
 }
 
 /**

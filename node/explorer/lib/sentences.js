@@ -12,7 +12,7 @@ import { count, counted, firstOf, listed, short, shortened, size } from './text.
  */
 
 /** The longest value in a sentence, in characters. */
-const VALUE_LENGTH_MAX = 80;
+export const VALUE_LENGTH_MAX = 80;
 /** More operations of a transaction are only counted. */
 const OPERATIONS_MAX = 2;
 
@@ -65,7 +65,7 @@ export const program = (name, at) => h('a', { href: atHeight(link('program', nam
 
 /** @type {(space: string, key: string, key_hex: string) => Content} */
 export const record = (space, key, key_hex) =>
-  h('a', { href: link('record', space, bytesOf(key_hex)) }, foreign(shortened(space, 40)), ' / ', foreign(shortened(spelled({ key, key_hex }), 40)));
+  h('a', { href: link('record', space, bytesOf(key_hex)) }, foreign(shortened(space, 40)), ' / ', foreign(shortened(key_hex ? spelled(key_hex) : key, 40)));
 
 /** @type {(hex: string) => Uint8Array} */
 export const bytesOf = (hex) => Uint8Array.from(hex.match(/../g) ?? [], (pair) => parseInt(pair, 16));

@@ -12,6 +12,9 @@ const ORDINARY = [
   /(?<=\u{1f3f4})\u{e0067}\u{e0062}[\u{e0061}-\u{e007a}]{3}\u{e007f}/u.source,
   // Joiners, such as the half-space of Persian, are part of the spelling in these scripts.
   `(?<=${lettersOf('Arab Syrc Deva Beng Guru Gujr Orya Taml Telu Knda Mlym Sinh')})[\u200c\u200d]`,
+  `(?<=\\p{L})\u200c(?=${lettersOf('Arab')})`,
+  // A mark of direction that only confirms that of the letter before it.
+  `(?<=${lettersOf('Arab Hebr')})\u200f`,
   // These scripts mark the end of a word with a space that has no width.
   `(?<=${lettersOf('Thai Laoo Khmr Mymr')})\u200b`,
 ];

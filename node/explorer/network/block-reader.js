@@ -2,6 +2,7 @@
 //
 // Under load there are more blocks and transactions than anybody can read. Then this is a sample.
 
+import { withText } from '../../clients/javascript/src/formats.js';
 import { hasCryptography } from '../../clients/javascript/src/hash.js';
 import { LightClient, trustGenesis } from '../../clients/javascript/src/light.js';
 import { actionOf, isSent } from '../../clients/javascript/src/meaning.js';
@@ -211,13 +212,14 @@ export class BlockReader {
 }
 
 /** Cuts off long values, because each tab gets a copy of them. @type {(transaction: any) => any} */
-function shorten({ id, height, index, sender, operations, outcome }) {
-  const cut = operations.map((operation) => {
+function shorten({ id, height, index, sender, operations, outcome, failed_operation }) {
+  const cut = operations.map((given) => {
+    const operation = withText({ ...given });
     const { value, value_hex = '' } = operation;
     // The value of an approval is short, and is parsed.
     return value === undefined || actionOf(operation)?.kind.startsWith('approve')
       ? operation
       : { ...operation, value: value && shortened(value, VALUE_LENGTH_MAX), value_hex: value_hex.slice(0, 2 * VALUE_LENGTH_MAX) };
   });
-  return { id, height, index, sender, operations: cut, outcome };
+  return { id, height, index, sender, operations: cut, outcome, failed_operation };
 }

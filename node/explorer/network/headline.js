@@ -161,8 +161,8 @@ function describeChain(summary) {
   const also = others.length > 0 ? [{ text: ' ' }, ...others, { text: '.' }] : [];
   const running = [{ text: RUNNING }, ...also];
   if (!tolerance) return [...running, { text: ' How many validators may fail is unknown.' }];
-  // The figure still counts the vote of a validator that has just diverged.
-  if (validators.some((node) => node.isVoting && hasDiverged(node))) return running;
+  // The figure still counts the vote of a validator that has just diverged or lost its sentry.
+  if (validators.some((node) => node.isVoting && (hasDiverged(node) || node.condition === 'isolated'))) return running;
   // Where the powers differ, it can depend on who fails.
   const stops = validators.every(({ isVoting, power }) => !isVoting || power > tolerance.spare_power);
   const missing = describe(absent.filter(({ condition }) => condition !== 'diverged'));

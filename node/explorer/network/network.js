@@ -91,7 +91,11 @@ export class Network {
    * @type {(nodes: Listed[]) => Endpoint[]}
    */
   add(nodes) {
-    for (const endpoint of this.endpoints) Object.assign(endpoint, nodes.find(({ url }) => url === endpoint.url));
+    for (const endpoint of this.endpoints) {
+      // The page may know its own node by another URL than the list does.
+      const alias = nodes.find(({ public_key }) => public_key === endpoint.status?.public_key);
+      Object.assign(endpoint, alias && { sentry: alias.sentry, address: alias.address }, nodes.find(({ url }) => url === endpoint.url));
+    }
     // The first list comes right after the page was opened. Nodes in later ones have just been added.
     const isNew = this.#hasList;
     this.#hasList ||= nodes.some(({ public_key }) => public_key !== null);

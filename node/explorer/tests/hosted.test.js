@@ -76,6 +76,8 @@ test('an open page says where the blocks begin while the node prunes', async (t)
     await shows(page, title, 'h1');
     await shows(page, /The nodes keep the blocks from \d+ on/);
   }
+  await page.goto(`${testnet.url}/#chain=${testnet.chain}/reference/bob/INV-3`);
+  await shows(page, 'Whether bob has received such a payment is unknown: older blocks are not stored here');
   await page.getByRole('link', { name: 'Now', exact: true }).click();
   await shows(page, /with the certified state.*node0agrees at/);
   await shows(page, '✓', '#trust');

@@ -19,7 +19,7 @@ const hostAndPort = () => `${OTHER_HOST}:${new URL(testnet.nodes[0].http).port}`
 /** Looks for an invoice before it is paid, and waits for its payment. */
 async function followInvoice(page, reference, pay) {
   await search(page, `alice/${reference}`);
-  await shows(page, `alice has not paid under the reference “${reference}”`, 'h1');
+  await shows(page, `No payment by alice has the reference “${reference}”`, 'h1');
   await pay();
   await shows(page, `alice sent 5 to bob (reference “${reference}”)`, 'h1');
 }

@@ -37,9 +37,9 @@ test('a failed sentry is blamed for its validator, with the command that helps',
   const page = await open(t, '');
   await shows(page, 'The chain is running', 'h1');
   for (const fault of ['kill', 'pause']) {
-    await testnet.run('testnet', fault, 'node1-sentry');
+    await testnet.run('testnet', fault, 'node0-sentry');
     if (fault === 'kill') await page.reload();
-    await shows(page, 'node1-sentry does not answer, so node1 is cut off', '.title');
+    await shows(page, 'node0-sentry does not answer, so node0 is cut off', '.title');
     const advice = page.locator('.title .command', { hasText: fault === 'kill' ? 'start' : 'resume' });
     await testnet.run(...(await advice.innerText()).split(' ').slice(1));
     await shows(page, /^The chain is running. It would survive/, 'h1');
@@ -59,5 +59,5 @@ test('a follower that has left makes no picture incomplete, and its page leads t
   await shows(page, 'The chain is running', 'h1');
 
   await page.goto(`${testnet.url}/#/snapshot/${await newestPicture(true)}`);
-  await shows(page, /was pending\. Followers that had left or were down: tt1\w+\./);
+  await shows(page, /was pending\. This is without followers that have probably left: tt1\w+\./);
 });

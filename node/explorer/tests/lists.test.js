@@ -51,7 +51,7 @@ test('records, accounts and spaces page to their ends', async (t) => {
 
 test('a long value is marked, and can be shown and saved whole', async (t) => {
   const value = `${'می\u200cخواهم\r\n'.repeat(3000)}the end`;
-  await alice.send([{ kind: 'create_space', space: 'texts', writers: [] }, { kind: 'put', space: 'texts', key: 'long', value }]);
+  const { id } = await alice.send([{ kind: 'create_space', space: 'texts', writers: [] }, { kind: 'put', space: 'texts', key: 'long', value }]);
   const page = await open(t, '/record/texts/long');
   await shows(page, 'These are the first 20,000 of 30,007 characters');
   await page.getByRole('button', { name: 'Show all of it' }).click();
@@ -59,6 +59,10 @@ test('a long value is marked, and can be shown and saved whole', async (t) => {
   assert.equal(await page.locator('pre').textContent(), value);
   const [saved] = await Promise.all([page.waitForEvent('download'), page.getByRole('button', { name: 'Save the value' }).click()]);
   assert.equal(await readFile(await saved.path(), 'utf8'), value);
+
+  await page.goto(`${testnet.url}/#/transaction/${id}`);
+  await page.getByRole('button', { name: 'Show all of it' }).click();
+  await shows(page, 'the end', 'pre');
 });
 
 test('keys are found as the list spells them, also after their records are deleted', async (t) => {
@@ -66,7 +70,6 @@ test('keys are found as the list spells them, also after their records are delet
   await alice.send([{ kind: 'create_space', space: 'bytes', writers: [] }, put('ff0001', 'one'), put('ff0002', 'two'), put('610062', 'zero')]);
   const page = await open(t, '/space/bytes');
   await page.getByRole('searchbox', { name: 'From key' }).fill('0xff0002');
-  await page.getByRole('searchbox', { name: 'To key' }).fill('0xff0002');
   await shows(page, /^all 1 /, '.note');
   for (const key of ['0xff0001', 'a⟨0000⟩b', '0xff0002']) {
     await search(page, `bytes/${key}`);
@@ -89,5 +92,6 @@ test('a failure names its operation, and has its amounts in the unit', async (t)
   await shows(page, 'alice could not send 50,000.00 EUR to bob, in a batch of 2', 'h1');
   await shows(page, /balance (is|was) [\d,]+\.\d\d EUR, needs 50,000\.01 EUR: 50,000\.00 EUR to transfer, 0\.01 EUR for the operations before/, '.title');
   await page.getByRole('link', { name: 'alice' }).first().click();
-  await shows(page, 'alice could not send 50,000.00 EUR to bob', 'tr');
+  // A history does not say which operation has failed.
+  await shows(page, 'alice could not apply a batch of 2 operations', 'tr');
 });

@@ -26,7 +26,7 @@ test('old data is shown with its age, and never as current', async (t) => {
     ['/record/notes/k', 'kept'],
     ['/state', 'notes'],
     [`/account/${'ab'.repeat(32)}`, 'Not found'],
-    [`/search/${sender}%2FINV-7`, 'alice has not paid under the reference “INV-7”'],
+    [`/search/${sender}%2FINV-7`, 'No payment by alice has the reference “INV-7”'],
   ]) {
     await go(address);
     await shows(page, text);

@@ -71,7 +71,7 @@ test('transactions are sentences', () => {
     'alice could not delete notes / hello: some new code',
   );
   assert.equal(say([{ ...put, space: '', key: 'upgrade', value: '6' }]), 'alice approves protocol 6');
-  assert.equal(say([{ ...put, key: 'upgrade', value: '6' }]), 'alice wrote notes / upgrade = “6”');
+  assert.equal(say([{ ...put, key: 'upgrade', key_hex: '75706772616465', value: '6' }]), 'alice wrote notes / upgrade = “6”');
   assert.equal(say([{ kind: 'put', space: '', key: 'from the future' }]), 'alice ran an unrecognized operation');
   const wait = (/** @type {any[]} */ ...operations) => textOf(sentence({ sender: ALICE, operations, status: 'pending' }, names));
   assert.equal(wait(pay), 'alice wants to send 9,000 to bob');

@@ -1,6 +1,6 @@
 // The scope of a negative answer: what was looked up, where, and up to which block.
 
-import { fromBytes, toText } from '../../clients/javascript/src/hex.js';
+import { fromBytes } from '../../clients/javascript/src/hex.js';
 import { h } from '../lib/element.js';
 import { spelled } from '../lib/keys.js';
 import { foreign } from '../lib/sentences.js';
@@ -16,7 +16,7 @@ export const exactly = (text) => h('code', null, foreign(shortened(text, NAME_LE
 
 /** What the address of a page names, such as "the record `notes` / `hello`". @type {(route: import('../lib/routes.js').Route) => Content} */
 export function subjectOf({ page, names }) {
-  const texts = names.map((name) => fromBytes(name)).map((key_hex) => spelled({ key: toText(key_hex), key_hex }));
+  const texts = names.map((name) => spelled(fromBytes(name)));
   return [`the ${page} `, texts.map((text, index) => [index > 0 && ' / ', exactly(text)])];
 }
 

@@ -5,8 +5,8 @@ import { differences } from '../lib/differences.js';
 import { spelled } from '../lib/keys.js';
 import { reservedContent, reservedTitle } from '../lib/reserved.js';
 import { text } from '../lib/routes.js';
-import { account, record, space, value } from '../lib/sentences.js';
-import { count } from '../lib/text.js';
+import { account, record, space, value, VALUE_LENGTH_MAX } from '../lib/sentences.js';
+import { count, shortened } from '../lib/text.js';
 import { toText } from '../../clients/javascript/src/hex.js';
 import { request } from '../../clients/javascript/src/http.js';
 import { isName } from '../network/faults.js';
@@ -133,7 +133,7 @@ function nameOf({ kind, name }, names) {
   if (kind === 'account') return account(name.address, names);
   if (kind === 'space') return ['space ', space(name.space)];
   if (kind === 'record') {
-    const key = spelled({ key: toText(name.key_hex), key_hex: name.key_hex });
+    const key = spelled(name.key_hex);
     return reservedTitle(name.space, key, names) ?? record(name.space, key, name.key_hex);
   }
   return kind === 'pictures' ? 'the list of pictures' : kind;
@@ -146,7 +146,7 @@ const FIELDS = { nonce: 'transactions made', entries: 'spaces and records', writ
 function content(name, entry, other, names) {
   if (!entry) return h('span', { class: 'soft' }, 'none');
   if ('value_hex' in entry && entry.value_hex !== other?.value_hex) {
-    return reservedContent({ ...name, ...entry, key: toText(name.key_hex) }, names) ?? value(entry.value, entry.value_hex);
+    return reservedContent({ ...name, ...entry, key: toText(name.key_hex) }, names) ?? changedValue(entry, other);
   }
   const fields = Object.keys(entry).filter((field) => field !== 'value' && `${entry[field]}` !== `${other?.[field]}`);
   if (fields.length === 0) return h('span', { class: 'soft' }, 'changed');
@@ -156,4 +156,13 @@ function content(name, entry, other, names) {
     ' ',
     typeof entry[field] === 'object' ? `${entry[field].length}` : ['balance', 'deposit'].includes(field) ? names.amount(entry[field]) : count(entry[field]),
   ]);
+}
+
+/** Shows a value from shortly before the first place at which the other side differs. @type {(entry: any, other: any) => Content} */
+function changedValue(entry, other) {
+  const [own, theirs] = [entry, other ?? { value: '' }].map((one) => one.value ?? `0x${one.value_hex}`);
+  let same = 0;
+  while (same < own.length && own[same] === theirs[same]) same++;
+  const shown = same < VALUE_LENGTH_MAX / 2 ? own : `…${own.slice(same - VALUE_LENGTH_MAX / 4).toWellFormed()}`;
+  return entry.value === null ? h('code', null, shortened(shown, VALUE_LENGTH_MAX)) : value(shown);
 }

@@ -20,15 +20,14 @@ export const keyOrder = {
     /** @type {(records: any[], next: any, remark?: string) => any} */
     const found = (records, next, remark) => ({ records, listed: { part, length: records.length, next }, remark });
     if (isAll && !reverse && !start && page.next_after === null) return found(page.records.toSorted((a, b) => (a.key_hex < b.key_hex ? -1 : 1)), null);
-    /** `reading` picks one of the keys that a typed text can mean. @type {(reading: number) => ReturnType<Client['range']>} */
-    const read = (reading) => {
-      const bounds = Object.fromEntries(Object.entries(typed).map(([name, given]) => [name, keysSpelled(given).at(reading)]));
-      return client.range(space, { ...bounds, ...(start && { [reverse ? 'toKey' : 'fromKey']: start }), reverse, height, limit });
-    };
+    // `0xff` means bytes, unless the space has keys that are such texts.
+    const hasHexTexts = page.records.some((/** @type {any} */ { key }) => key?.startsWith('0x'));
+    const meant = (/** @type {string} */ given) => keysSpelled(given).findLast((key) => !hasHexTexts || typeof key === 'string');
+    const bounds = Object.fromEntries(Object.entries(typed).map(([name, given]) => [name, meant(given)]));
+    const reading = Object.values(bounds).some((key) => typeof key !== 'string') ? '0x… is read as bytes · ' : '';
     try {
-      let range = await read(0);
-      if (range.records.length === 0 && Object.values(typed).some((given) => keysSpelled(given).length > 1)) range = await read(-1);
-      return { ...found(range.records, range.next, 'a node says that none is missing'), nothing: isAll ? undefined : 'No key is in this range.' };
+      const range = await client.range(space, { ...bounds, ...(start && { [reverse ? 'toKey' : 'fromKey']: start }), reverse, height, limit });
+      return { ...found(range.records, range.next, `${reading}a node says that none is missing`), nothing: isAll ? undefined : `${reading}No key is in this range.` };
     } catch (/** @type {any} */ error) {
       // No URL can name some spaces.
       if (!isAll || error.code !== 'bad_request') throw error;

@@ -1,5 +1,6 @@
 // The pending transactions of an account. Each node has a mempool of its own, so all are asked.
 
+import { withText } from '../../clients/javascript/src/formats.js';
 import { query } from '../../clients/javascript/src/http.js';
 import { h } from '../lib/element.js';
 import { counted, firstOf, listed, named } from '../lib/text.js';
@@ -20,7 +21,7 @@ async function read(node, account, length) {
   if (node.waiting === 0) return { found, hasMore: false };
   for (let pages = 0; pages < length && found.length < length; pages++) {
     const page = await askNode(node, `/v1/transactions${query({ account, after, limit: Math.min(length - found.length, PAGE_MAX) })}`);
-    found.push(...(page?.transactions ?? []));
+    found.push(...(page?.transactions ?? []).map((one) => ({ ...one, operations: one.operations?.map(withText) })));
     after = page?.next;
     if (!after) break;
   }
@@ -39,8 +40,7 @@ export const pending = {
     for (const [name, { found }] of answers) {
       for (const transaction of found) all.set(transaction.id, { transaction, holders: new Set(all.get(transaction.id)?.holders).add(name) });
     }
-    // A node's last status says whether it had any.
-    const silent = network.nodes.filter(({ name, waiting }) => !answers.has(name) && waiting > 0);
+    const silent = network.nodes.filter(({ name, since, barrier }) => !answers.has(name) && since !== null && !barrier);
     if (all.size === 0 && !hasMore && silent.length === 0) return null;
     const rows = [...all.values()].map(({ transaction, holders }) => {
       const where = firstOf([...holders].sort(), NAMED_MAX);
@@ -55,7 +55,7 @@ export const pending = {
       'Pending',
       `at the ${counted(answers.size, 'node')} that this page can ask`,
       rows.length > 0 && transactions(rows, names),
-      silent.length > 0 && h('p', { class: 'caption' }, `${named(silent, 'does', 'do')} not answer, and last had pending transactions. They may concern this account.`),
+      silent.length > 0 && h('p', { class: 'caption' }, `${named(silent, 'does', 'do')} not answer, and may hold pending transactions of this account.`),
       hasMore && h('button', { onclick: more }, 'Show more'),
     );
   },

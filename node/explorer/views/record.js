@@ -44,7 +44,7 @@ export const record = {
       ['in block', block(written_at)],
       ['version', count(version)],
     ]);
-    const title = reservedTitle(space, key, names) ?? [spaceLink(space, route.at), ' / ', foreign(spelled(found))];
+    const title = reservedTitle(space, key, names) ?? [spaceLink(space, route.at), ' / ', foreign(spelled(key_hex))];
     const save = () => download(value === null ? 'value.bin' : 'value.txt', /** @type {BlobPart} */ (bytesOf(value_hex)), 'application/octet-stream');
     return [
       heading(title, source(address, route.at, found, chain)),

@@ -2,7 +2,7 @@
 // can say what a search without results has covered.
 
 import { hash as sha256, hasCryptography, Tag } from '../../clients/javascript/src/hash.js';
-import { fromBytes, plainHex, toText } from '../../clients/javascript/src/hex.js';
+import { fromBytes, plainHex } from '../../clients/javascript/src/hex.js';
 import { query as asQuery } from '../../clients/javascript/src/http.js';
 import { formatAddress, formatPublicKey, parseAddress, parsePublicKey } from '../../clients/javascript/src/identity.js';
 import { unless } from '../lib/errors.js';
@@ -138,22 +138,22 @@ async function accountsBeginningWith(beginning, { chain: { client }, local }) {
 /** @type {(client: Client, space: string, typed: string) => Promise<Result[]>} */
 async function records(client, space, typed) {
   const found = await Promise.all(keysSpelled(typed).map((key) => client.record(space, key).catch(unless(...ABSENT))));
-  return found.flatMap((one) => (one ? [{ what: 'record', name: `${space} / ${spelled(one)}`, href: link('record', space, bytesOf(one.key_hex)) }] : []));
+  return found.flatMap((one) => (one ? [{ what: 'record', name: `${space} / ${spelled(one.key_hex)}`, href: link('record', space, bytesOf(one.key_hex)) }] : []));
 }
 
 /** A node may keep no history. @type {(client: Client, space: string, typed: string) => Promise<Result[]>} */
 async function deletedRecords(client, space, typed) {
   const deleted = async (/** @type {string | Uint8Array} */ key) => {
     const past = await client.history({ space, key }, { limit: 1, verify: false, allowIncomplete: true }).catch(() => null);
-    const name = typeof key === 'string' ? key : spelled({ key: toText(fromBytes(key)), key_hex: fromBytes(key) });
+    const name = typeof key === 'string' ? key : spelled(fromBytes(key));
     return past?.transactions.length ? [{ what: 'deleted record', name: `${space} / ${name}`, href: link('record', space, key) }] : [];
   };
   return (await Promise.all(keysSpelled(typed).map(deleted))).flat();
 }
 
 /** A space, `SPACE/KEY` or `PAYER/REFERENCE`. @type {(query: string, context: Context) => Promise<Lookup>[]} */
-function inSpaces(query, { chain, network }) {
-  const { client, names } = chain;
+function inSpaces(query, context) {
+  const { chain: { client, names }, network } = context;
   const where = stateAt(network.height);
   const space = async () => {
     const kind = (await hasProgram(await client.space(query))) ? 'program' : 'space';
@@ -170,8 +170,8 @@ function inSpaces(query, { chain, network }) {
     const payer = accountNamed(typed, names);
     if (!payer) return [];
     return lookUp(['the reference ', exactly(text), ` of ${names.of(payer)}`], where, async () => {
-      const found = await findReference(payer, text, chain);
-      if (!found.paid) return { reference: found, where: stateAt(found.absence.height) };
+      const found = await findReference(payer, text, context);
+      if (!found.paid) return { reference: found, where: stateAt(found.absence.height), requests: found.requests };
       const href = found.isStored ? link('transaction', found.paid.id) : link('reference', payer, text);
       return [{ what: 'reference', name: `${text} of ${names.of(payer)}`, href }];
     });
@@ -181,7 +181,7 @@ function inSpaces(query, { chain, network }) {
 
 /** @type {(query: string, context: Context, wanted: number) => Promise<Lookup>} */
 const keyInAnySpace = (query, { chain: { client }, network }, wanted) =>
-  lookUp('a record with this key', stateAt(network.height), async () => {
+  lookUp('an existing record with this key', stateAt(network.height), async () => {
     const results = [];
     let [searched, height] = [0, Infinity];
     /** @type {string | null | undefined} */

@@ -5,7 +5,8 @@ import { allWaiting } from '../lib/picture.js';
 
 /**
  * `time` is null if no node knows it any more, and `waiting` if no picture was taken. Both are missing until they are known.
- * @typedef {{ time?: number | null, root?: string, waiting?: number | null }} SnapshotFacts
+ * @typedef {{ time?: number | null, root?: string, waiting?: number | null, isFinal?: boolean }} SnapshotFacts `isFinal` is missing while
+ *   the picture can grow
  */
 
 /** The ids of waiting transactions can be many. After this many, older heights are read later. */
@@ -25,7 +26,7 @@ export function snapshotFacts(chain, heights, redraw) {
   const facts = known.get(chain) ?? new Map();
   known.set(chain, facts);
   for (const height of heights) if (!facts.has(height)) facts.set(height, {});
-  if (Date.now() < mayReadAt || heights.every((height) => facts.get(height).waiting !== undefined)) return facts;
+  if (Date.now() < mayReadAt || heights.every((height) => facts.get(height).isFinal)) return facts;
   mayReadAt = Infinity;
   read(chain.client, heights, facts, redraw)
     .catch(() => {})
@@ -50,14 +51,15 @@ async function read(client, heights, facts, redraw) {
     await Promise.all(timeless.slice(start, start + AT_ONCE).map(readTime));
     redraw();
   }
-  const uncounted = unknown('waiting');
+  const uncounted = unknown('isFinal');
   let ids = 0;
   for (let start = 0; start < uncounted.length && ids < IDS_MAX; start += AT_ONCE) {
     const readWaiting = async (height) => {
       const picture = await get(`/v1/pictures/${height}?proof=true`);
       const waiting = picture && allWaiting(picture).length;
       // The newest picture can still grow.
-      if (!picture || picture.complete || height !== heights.at(-1)) facts.get(height).waiting = waiting;
+      const isFinal = !picture || picture.complete || height !== heights.at(-1);
+      Object.assign(facts.get(height), { waiting }, isFinal && { isFinal });
       // Each report lists them again.
       if (picture) ids += waiting * picture.parts.length;
     };

@@ -22,8 +22,6 @@ const [SHOWN, MORE] = [30, 100];
 const DEMO = 'demo';
 /** Until then, nodes still write the snapshot and report for its picture. */
 const SETTLED_BLOCKS = 10;
-/** A picture closes after 32 blocks, or after one for each validator. */
-const REPORT_BLOCKS_MAX = 256;
 const HELP = 'choose another height under “Snapshots”';
 
 /** @type {View} */
@@ -37,7 +35,7 @@ export const snapshot = {
     const height = Number(text(route.names[0]));
     const [{ heights }, picture, certified, holding] = await Promise.all([
       readSnapshots(client, network.earliest),
-      readPicture(chain, height).catch(unless('not_found')),
+      readPicture(chain, height, network.nodes).catch(unless('not_found')),
       chain.certified(height),
       readHolders(context, height),
     ]);
@@ -50,7 +48,7 @@ export const snapshot = {
     const { spaces } = kept ? await client.get(`/v1/spaces?height=${height}`).catch(() => ({ spaces: [] })) : { spaces: [] };
     const city = spaces.some(({ name }) => name === DEMO) ? await client.records(DEMO, { height }).catch(() => null) : null;
     const money = kept ? await client.ask((node) => moneyAt(node, height, kept.entries)).catch(() => null) : null;
-    const mayGrow = heights.at(-1) === height && !(picture?.complete && picture.silent.length === 0) && network.height < height + REPORT_BLOCKS_MAX;
+    const mayGrow = heights.at(-1) === height && !picture?.complete;
     const isRecent = network.height < height + SETTLED_BLOCKS || mayGrow || waited.some((/** @type {any} */ one) => one.status === 'pending');
     return { height, picture, heights, certified, holding, waited, city, kept, money, isRecent };
   },
@@ -94,12 +92,12 @@ export const snapshot = {
 };
 
 /** @type {(picture: import('../lib/picture.js').Picture, context: Context) => Content} */
-function summary({ waiting, complete, missing, silent }, { names }) {
+function summary({ waiting, complete, missing, gone }, { names }) {
   const number = waiting.length;
   const named = (/** @type {string[]} */ nodes) => listed(nodes.map((node) => names.of(node)));
   const unknown = [
     !complete && [' There is no report of ', named(missing), ', so there may be more.'],
-    silent.length > 0 && h('span', { class: 'soft' }, ' Followers that had left or were down: ', named(silent), '.'),
+    gone.length > 0 && h('span', { class: 'soft' }, ' This is without followers that have probably left: ', named(gone), '.'),
   ];
   if (number === 0) return ['No transaction was pending.', unknown];
   const copies = number > 1 && ' Each node keeps a copy of those that it knows.';

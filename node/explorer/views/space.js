@@ -33,7 +33,7 @@ export const space = {
         h(
           'td',
           { class: 'key' },
-          h('a', { href: atHeight(link('record', name, bytesOf(item.key_hex)), route.at) }, foreign(shortened(spelled(item), 60))),
+          h('a', { href: atHeight(link('record', name, bytesOf(item.key_hex)), route.at) }, foreign(shortened(spelled(item.key_hex), 60))),
         ),
         h('td', { class: 'what' }, value(item.value, item.value_hex)),
         h('td', { class: 'number' }, account(item.writer, names, route.at)),

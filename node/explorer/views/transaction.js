@@ -4,7 +4,7 @@ import { stringifyExactly } from '../../clients/javascript/src/http.js';
 import { usesPrograms } from '../../clients/javascript/src/meaning.js';
 import { h } from '../lib/element.js';
 import { text } from '../lib/routes.js';
-import { account, describe, failureMessage, foreign, reason, sentence } from '../lib/sentences.js';
+import { account, describe, failureMessage, foreign, reason, record, sentence, VALUE_LENGTH_MAX } from '../lib/sentences.js';
 import { count, listed } from '../lib/text.js';
 import { anyNews, noNews } from '../network/news.js';
 import { askNode, survey } from '../network/survey.js';
@@ -50,6 +50,16 @@ function certificateCard({ id, height, certified }, context) {
     ['state root', certified && hash(certified.header.state_root)],
   ]);
   return card('half', 'Certificate', certified && proof(certified.verified, context.chain), rows, saveProofButton(id, context));
+}
+
+/** The values that a sentence cuts off, or gives only by their size. @type {(operations: any[], context: Context) => Content} */
+function valuesCard(operations, context) {
+  const isCut = (/** @type {any} */ { kind, space, value }) => kind === 'put' && space !== '' && (value === null || value.length > VALUE_LENGTH_MAX);
+  const whole = (/** @type {any} */ { space, key, key_hex, value, value_hex }, /** @type {number} */ at) => [
+    h('p', null, record(space, key, key_hex)),
+    longText(context, `value ${at}`, value ?? value_hex.replace(/../g, '$& '), JSON_LENGTH_MAX, (shown) => h('pre', { dir: 'auto' }, shown)),
+  ];
+  return operations.some(isCut) && card('half', 'Values', null, operations.filter(isCut).map(whole));
 }
 
 /** @type {(context: Context, id: string) => Promise<Map<string, boolean>>} */
@@ -128,6 +138,7 @@ export const transaction = {
             operations.map((operation, at) => h('li', null, describe(operation, names, status !== 'committed'), at === failed_operation && h('span', { class: 'bad' }, ' · this one failed'))),
           ),
         ),
+      operations && valuesCard(operations, context),
       receipt && card('half', 'Receipt', proof(receipt.verified, chain), facts(receiptFacts(receipt, context))),
       found.holders && holdersCard(found.holders, context),
       height && certificateCard(found, context),

@@ -41,9 +41,12 @@ fn every_command_says_whether_an_archive_is_complete() {
                 .ok_or(picture.to_string())
         })
     };
-    // The chain still expects the report of a follower that has left.
+    // A follower that is down may hold transactions. One that has left does not count.
     net.ok("testnet add newcomer");
     complete_with(5);
+    net.kill("newcomer");
+    let [export, ..] = commands(take());
+    net.fails(&format!("{export} --require-complete"), 4, "incomplete");
     net.ok("testnet remove newcomer");
     let whole = complete_with(4);
     let reports = commands(whole).map(|line| net.ok(&format!("{line} --require-complete")));
@@ -51,6 +54,8 @@ fn every_command_says_whether_an_archive_is_complete() {
         reports.iter().all(|report| report["complete"] == true),
         "{reports:?}"
     );
+    let has_one_silent = |report: &Value| report["silent_followers"].as_array().unwrap().len() == 1;
+    assert!(reports.iter().all(has_one_silent), "{reports:?}");
     assert!(number(&reports[0], "blocks_behind") >= 10);
 
     fs::remove_file(&path).unwrap();

@@ -74,10 +74,14 @@ fn pictures_name_the_nodes_that_have_not_reported() {
         picture["complete"] == true
     });
 
-    // A follower that has left is named, but the picture is complete without it.
+    // So it does with a follower that has reported before, until that has left.
     net.ok("testnet add");
     wait_for_picture(&net, "a picture has a report of node4", |picture| {
         picture["complete"] == true && array(picture, "parts").len() == 5
+    });
+    net.ok("testnet kill node4");
+    wait_for_picture(&net, "a picture reports node4 as missing", |picture| {
+        picture["missing"] == json!(["node4"])
     });
     net.ok("testnet remove node4");
     let without = wait_for_picture(&net, "a picture has no report of node4", |picture| {

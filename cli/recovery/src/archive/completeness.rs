@@ -23,9 +23,9 @@ pub struct Completeness {
     pub listed: u64,
     /// Those that are not there, with as much of their ids as is known.
     pub unknown: BTreeMap<TxIdPrefix, String>,
-    /// The nodes that had not reported, without the silent followers.
+    /// The nodes that had not reported. A silent follower is among them only if it is expected.
     pub missing: BTreeSet<Address>,
-    /// Followers that had sent nothing. They may have left, so they are not a gap.
+    /// Followers that had sent nothing. The chain cannot tell whether they had left.
     pub silent_followers: BTreeSet<Address>,
     /// Pending transactions and votes that cannot be read, and have no intact copy.
     pub damage: Vec<String>,
@@ -68,6 +68,12 @@ impl Completeness {
         self.missing
             .extend(missing.filter(|node| !silent.contains(node)));
         self.silent_followers.extend(silent);
+    }
+
+    /// Counts the silent followers that have not left as missing.
+    pub fn expect_followers(&mut self, has_stayed: impl Fn(&Address) -> bool) {
+        let stayed = self.silent_followers.iter().filter(|node| has_stayed(node));
+        self.missing.extend(stayed);
     }
 
     /// Records that another source has this transaction.

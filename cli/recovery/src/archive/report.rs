@@ -2,7 +2,7 @@
 
 use crate::layout::{objects::UploadReport, supplement::Supplement};
 use ledger::{
-    hash::{BlockHash, Hash, StateRoot},
+    hash::{Address, BlockHash, Hash, StateRoot},
     text::shown::{fields, grouped},
     units::Height,
 };
@@ -37,6 +37,9 @@ pub struct ArchiveReport {
     /// Whether it has everything that was waiting. Missing for an import, which takes only the state.
     #[serde(skip_serializing_if = "Option::is_none")]
     complete: Option<bool>,
+    /// Followers that have sent no report for the picture.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    silent_followers: Option<Vec<Address>>,
     /// Blocks that the node had after the snapshot. Only for an export.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub blocks_behind: Option<u64>,
@@ -81,6 +84,7 @@ impl ArchiveReport {
     pub fn with_picture(self, supplement: Option<&Supplement>, complete: bool) -> Self {
         Self {
             complete: Some(complete),
+            silent_followers: supplement.map(|s| s.picture.picture.absent_others()),
             waiting: supplement.map(|s| s.picture.transactions.len() as u64),
             blocks: supplement.map(Supplement::block_count),
             ..self

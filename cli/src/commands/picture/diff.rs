@@ -1,6 +1,6 @@
 //! `tintype picture diff`: what became of the transactions that waited at one height until a later one.
 
-use super::{complete_ids, name, short_names};
+use super::{complete_ids, missing_nodes, short_names};
 use crate::{
     failure::Result,
     names::Names,
@@ -51,9 +51,7 @@ pub(super) fn run(
         in_blocks.extend(block.transactions);
     }
     let names = Names::of(&context.dir);
-    let missing = [&before, &after].map(|picture| picture.missing_and_silent().0);
-    let missing = missing.iter().flatten();
-    let missing = missing.map(|node| name(&names, node)).collect();
+    let [lacked, lacks] = [&before, &after].map(|picture| missing_nodes(&names, picture));
     let still_waiting: BTreeSet<TxId> = after.waiting.into_iter().collect();
     let (committed, others): (Vec<TxId>, Vec<TxId>) = before
         .waiting
@@ -62,7 +60,7 @@ pub(super) fn run(
     let (waiting, gone): (Vec<TxId>, Vec<TxId>) = others
         .into_iter()
         .partition(|id| still_waiting.contains(id));
-    let (dropped, unknown) = match after.complete {
+    let (dropped, unknown) = match lacks.is_empty() {
         true => (gone, Vec::new()),
         false => (Vec::new(), gone),
     };
@@ -73,8 +71,8 @@ pub(super) fn run(
         dropped,
         unknown,
         waiting,
-        missing,
-        complete: before.complete && after.complete,
+        complete: lacked.is_empty() && lacks.is_empty(),
+        missing: lacked.into_iter().chain(lacks).collect(),
         verified,
     };
     context.out.result(&changes, || changes.text());

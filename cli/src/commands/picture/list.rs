@@ -1,6 +1,6 @@
 //! `tintype picture list`: how many transactions waited at each snapshot height.
 
-use super::{TrustedBlockArgs, name, short_names};
+use super::{TrustedBlockArgs, missing_nodes, short_names};
 use crate::{
     failure::{Exit, Failure, Result},
     names::Names,
@@ -9,7 +9,7 @@ use crate::{
 };
 use clap::Args;
 use client::{
-    Client, ErrorKind, ProofChecker, api, from_nodes_in_order, get_listed_picture, get_pictures,
+    Client, ErrorKind, ProofChecker, from_nodes_in_order, get_listed_picture, get_pictures,
     open_until, waiting_by_prefix,
 };
 use ledger::units::Height;
@@ -34,7 +34,7 @@ struct ListedPicture {
     height: Height,
     /// The number of transactions that waited anywhere.
     waiting: Option<u64>,
-    /// The nodes that have not reported, without followers that have sent nothing.
+    /// The nodes that have not reported, without followers that have left.
     missing: Option<Vec<String>>,
     /// The last height whose block may contain the missing reports. `None` if the picture is closed.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -51,10 +51,6 @@ pub(super) fn run(
     let mut heights: Vec<Height> = list.pictures.heights().collect();
     heights.reverse();
     let names = Names::of(&context.dir);
-    let missing_names = |picture: &api::Picture| {
-        let (missing, _) = picture.missing_and_silent();
-        missing.iter().map(|node| name(&names, node)).collect()
-    };
     let others = OnceLock::new();
     let read = |height: &Height| {
         let others = std::iter::once_with(|| {
@@ -68,7 +64,7 @@ pub(super) fn run(
             Ok(picture) => Ok(ListedPicture {
                 height: *height,
                 waiting: Some((picture.waiting.len() + waiting_by_prefix(&picture)?.len()) as u64),
-                missing: Some(missing_names(&picture)),
+                missing: Some(missing_nodes(&names, &picture)),
                 open_until: open_until(&list, &picture),
             }),
             Err(error) if error.kind == ErrorKind::NotVerified => Err(error),

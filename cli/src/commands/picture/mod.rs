@@ -284,6 +284,15 @@ fn name(names: &Names, address: &Address) -> String {
     name.unwrap_or_else(|| address.to_string())
 }
 
+/// The nodes without which a picture is incomplete. The chain expects a follower for 128 pictures
+/// after its last report, so a silent one counts only if it is still a node of this folder.
+fn missing_nodes(names: &Names, picture: &api::Picture) -> Vec<String> {
+    let silent = picture.certified.absent_others();
+    let is_expected = |node: &&Address| !silent.contains(node) || names.dir().has_node(node);
+    let missing = picture.missing.iter().filter(is_expected);
+    missing.map(|node| name(names, node)).collect()
+}
+
 /// A node's name, or the first digits of its address if it has no name here.
 fn short_name(name: &str) -> String {
     match name.parse::<Address>() {

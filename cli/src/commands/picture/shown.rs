@@ -1,6 +1,6 @@
 //! A picture as `picture show` prints it.
 
-use super::{name, short_name, short_names};
+use super::{missing_nodes, name, short_name, short_names};
 use crate::{
     names::Names,
     output::table::{counted, fields, grouped, table},
@@ -32,7 +32,7 @@ pub(super) struct ShownPicture {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub open_until: Option<Height>,
     pub missing: Vec<String>,
-    /// Followers that have sent nothing. They may have left, so the picture is complete without them.
+    /// Followers that have sent no report. Those that are not in `missing` have probably left.
     pub silent_followers: Vec<String>,
     pub waiting: Vec<String>,
     pub parts: Vec<ShownPart>,
@@ -81,13 +81,16 @@ impl ShownPicture {
         parts.sort_by(|a, b| a.node.cmp(&b.node));
         let mut in_flight: Vec<ShownFlight> = picture.in_flight.iter().map(flight).collect();
         in_flight.sort_by(|a, b| (&a.from, &a.to).cmp(&(&b.from, &b.to)));
-        let (missing, silent) = picture.missing_and_silent();
+        let (missing, silent) = (
+            missing_nodes(names, picture),
+            picture.certified.absent_others(),
+        );
         Self {
             height: picture.height,
             root,
             complete: missing.is_empty(),
             open_until: None,
-            missing: missing.iter().map(name).collect(),
+            missing,
             silent_followers: silent.iter().map(name).collect(),
             waiting: ids(&picture.waiting),
             parts,
@@ -131,7 +134,7 @@ impl ShownPicture {
         let complete = match self.missing.as_slice() {
             [] if self.silent_followers.is_empty() => "yes: all nodes have reported".to_owned(),
             [] => format!(
-                "yes: all validators have reported. Followers that had left or were down: {}",
+                "yes, without followers that have probably left: {}",
                 short_names(&self.silent_followers)
             ),
             missing => {

@@ -212,11 +212,11 @@ impl RestoreArgs {
         if !self.dry_run {
             old_nodes::refuse_running_sources(self)?;
         }
-        let recovery = recover(&self.from, &options, workspace)?;
+        let mut recovery = recover(&self.from, &options, workspace)?;
         if !self.dry_run {
             old_nodes::refuse_running_chain(context, self, &recovery)?;
         }
-        warn(context, &recovery, self.completeness).map(|()| recovery)
+        warn(context, &mut recovery, self.completeness).map(|()| recovery)
     }
 
     /// The folders of the keys that the new chain takes over. A key file may be a link.
