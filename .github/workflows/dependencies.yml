@@ -23,7 +23,12 @@ jobs:
         with:
           persist-credentials: false
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
-      - run: sudo apt-get update && sudo apt-get install --yes just
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.27"
+          cache: false
+      # Ubuntu's `just` is too old for the justfile.
+      - run: cargo install --locked just@1.59.0
       - run: cargo install --locked cargo-deny@0.22.3
       - run: GOBIN="$HOME/.cargo/bin" go install github.com/google/osv-scanner/v2/cmd/osv-scanner@v2.6.0
       - run: just deny

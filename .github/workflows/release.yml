@@ -34,7 +34,13 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version: 26
-      - run: sudo apt-get update && sudo apt-get install --yes just
+      # .ci/tools builds actionlint with it.
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.27"
+          cache: false
+      # Ubuntu's `just` is too old for the justfile.
+      - run: cargo install --locked just@1.59.0
       - run: just dist
       - run: sudo --preserve-env env "PATH=$PATH" "HOME=$HOME" .ci/run long
         env:
