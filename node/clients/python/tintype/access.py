@@ -11,7 +11,8 @@ _GIVEN = "_given"
 
 
 def replace_key(public_key: str) -> Put:
-    """From this block on, only that key signs for the sender's account: see `SecretKey.for_account`."""
+    """From this block on, only that key signs for the sender's account: see `SecretKey.for_account`. The old key
+    then fails with `wrong_key`."""
     digits = checked(PublicKey, public_key, "the new key", role_in_this_program)
     return _noting(program_put(b"", "key", digits), public_key)
 

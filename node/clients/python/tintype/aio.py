@@ -222,7 +222,10 @@ def _events(_: AsyncClient, open: Callable[[], Stream[BlockEvent]]) -> AsyncStre
 
 
 class AsyncClient:
-    """A `Client` whose reads are awaited, and whose lists and streams are for `async for`. Use it in one event loop."""
+    """A `Client` whose reads are awaited, and whose lists and streams are for `async for`. Use it in one event loop.
+
+    It runs 32 reads at once, and any number of payments and streams. `blocking` has the methods that this class lacks.
+    """
 
     def __init__(
         self,

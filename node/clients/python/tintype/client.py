@@ -58,10 +58,19 @@ class Client(Reader):
     begin with that one, unless it is behind the others.
     Answers about the latest state never go back in time, also when another node gives them.
     They include what was sent through this client, and have at least the height `min_height`. If no
-    node gets there in time, or the newest block is older than `max_age`, the error is `behind`.
+    node gets there within 5 seconds, or the newest block is older than `max_age`, the error is `behind`.
+    If the chain goes back, as after `tintype testnet load`, the client forgets what it has seen, but keeps
+    `min_height`. With `trust`, it requires a certified block as evidence of the rollback.
 
     Every answer is verified with its proof, from `trust`. One that is not proven raises `NotVerifiedError`. What does
-    not exist raises `RefusedError` with the code `not_found`, which is proven, too.
+    not exist raises `RefusedError` with the code `not_found`, which is proven, too. A chain on a protocol numbered
+    1000 or higher needs a new library: the error is `unverified`, and `details["protocol"]` is the chain's version.
+
+    On a restored or migrated chain, `block`, `transaction` and `history` also cover the earlier chains' blocks that the
+    node stores. They are verified backwards from the block that the genesis names, so `trust` must be the genesis.
+
+    Clients and senders can be used after `fork()`. The child opens its own connections, and the transactions that were
+    waiting stay with the parent. Open a stream in the process that reads it.
     """
 
     def status(self) -> Status:
@@ -207,7 +216,8 @@ class Client(Reader):
 
     def block(self, name: int | str = "latest", *, details: bool = False, min_height: int | None = None) -> Block:
         """The block with this height, or with this hash or first digits of a hash. With `details`, also has the
-        transactions."""
+        transactions. Raises `pruned` if all nodes have pruned it. `header.protocol_version` is the version in force,
+        whereas the genesis keeps the first one."""
         name = checked_hash(name, "the block") if isinstance(name, str) else checked(U64, name, "the height")
         self._require_trust()
 
@@ -226,7 +236,12 @@ class Client(Reader):
         return self._ask_current(read, min_height)
 
     def transaction(self, id: str, *, min_height: int | None = None) -> TransactionStatus:
-        """What happened to a transaction. This is verified only if it is in a block."""
+        """What happened to a transaction. This is verified only if it is in a block.
+
+        If all nodes have pruned that block, the error is `not_found`, with `details["first_height_searched"]`, and
+        `details["complete"]` is false. Nodes of release 0.1.7 cannot prove transactions, histories or events, so a
+        client with `trust` skips them.
+        """
         return self._look_up(id, min_height, lambda status, _: status, needs_proof=self.checker.trust is not None)
 
     def _look_up[T](
@@ -276,9 +291,14 @@ class Client(Reader):
         """The transactions of an account, or those that changed a space or one of its records, newest first.
 
         What one node lacks comes from the others. If the iteration reaches blocks that no node has searched, it raises
-        `incomplete`, unless `allow_incomplete` is set. Each transaction is verified with its path. Only those before a
-        `Checkpoint` cannot be, and have `verified=False`. That no transaction is missing is the word of a node. `past`
-        includes the chains that this one continues. With only `space`, `failed` adds the failed calls of its program.
+        `incomplete` with their heights in `details["missing"]`, unless `allow_incomplete` is set.
+
+        Each transaction is verified with its path. Only those before a `Checkpoint` cannot be, and have
+        `verified=False`. That no transaction is missing is the word of a node. Only among those that the account has
+        sent does an omission show, as a gap in the nonces.
+
+        `past` includes the chains that this one continues. With only `space`, `failed` adds the failed calls of its
+        program.
         """
         if isinstance(account, str) and ADDRESS_START.fullmatch(account):
             entry = api_path("accounts", account)
@@ -344,8 +364,9 @@ class Client(Reader):
 
         An end is a height, a `date` in UTC, a `datetime` (local time if it has no zone), or a text such as
         `2026-03` or `2026-03-31T18:00+02:00`. If a node lacks a part, the others are asked. If none has
-        all of it, this raises `incomplete`, unless `allow_incomplete` is set. Lines that contradict the balances
-        raise `verification_failed`, and more than a million raise `too_large`.
+        all of it, this raises `incomplete` with the heights in `details["missing"]`, unless `allow_incomplete` is set.
+        No proof covers a single line. Lines that contradict the balances raise `verification_failed`, and more than a
+        million raise `too_large`.
         """
         reader = StatementReader(self.checker, self._age, checked(Address, account, "the account"), since, until)
         self._require_trust()
@@ -428,6 +449,9 @@ class Client(Reader):
         `after`, an earlier event or its `position`, continues a stream. After a payment, its block is repeated. `start`
         begins at a height. The stream raises `chain_went_back` if a block that it has passed is not in the chain any
         more. With only `start`, it notices a restore from before the call, but no `testnet load`.
+
+        Events before a `Checkpoint` are not verified. If all nodes send false or unreadable events, the stream raises
+        an error. An event with details has the `receipts` of its transactions, and `call_of` decodes their calls.
         """
         reader = EventReader(self, account, space, key_prefix, details, failed)
         follower = Follower(self.nodes, self._start_of(after, start), reader, lambda event: [event])
@@ -445,7 +469,8 @@ class Client(Reader):
 
         `after` is the `position` that you have saved last. Without it, the stream begins now, or at the height `start`.
         While nothing is paid, the loop calls `on_position` with newer positions. Save these, too, because a node may
-        prune the blocks after an old one. The errors are those of `events`.
+        prune the blocks after an old one. The errors are those of `events`, and `unsupported_protocol` at an operation
+        that this library does not know.
         """
         account = checked(Address, account, "the account")
         self._require_trust()

@@ -35,23 +35,38 @@ class Error(Exception):
 
 
 class InputError(Error, ValueError, TypeError):
-    """An argument or a file is wrong. Nothing was signed or sent."""
+    """An argument or a file is wrong (`malformed`, `key_malformed`, `new_address`, `plain_http`). Nothing was signed or
+    sent. The message never repeats the value, which may be a secret."""
 
 
 class UndecidedError(Error):
-    """The transaction may be committed, now or later. An identical call of the same sender continues it."""
+    """The transaction may be committed, now or later. An identical call of the same sender continues it.
+
+    It can be committed until the height `details["last_valid"]`. If `id` is `None` after a timeout, it is not signed
+    yet, but the sender will still sign and send it. If a reference may have been applied, but no node confirms that,
+    send again with the same reference.
+
+    The code is `timeout`, `stopped`, or `not_found` if no node proves which transaction used its nonce. It is
+    `insufficient_for_fee`, `wrong_key`, `unauthorized` or `forbidden` if a node may have accepted it before.
+    """
 
 
 class RefusedError(Error):
-    """The ledger refused the transaction, or has no such thing."""
+    """The ledger refused the transaction (`insufficient_balance`, `version_mismatch`, ...), or has no such thing
+    (`not_found`), or a repeat came late (`already_sent`).
+
+    Also raised if the token is missing or revoked, or a proxy's password is wrong (`unauthorized`), or if the token's
+    scope is too small (`forbidden`).
+    """
 
 
 class UnreachableError(Error):
-    """The node could not be reached, or is not ready."""
+    """No node answers (`unreachable`), is ready, or has the needed height or a recent block (`behind`)."""
 
 
 class NotVerifiedError(Error):
-    """The answer is proven wrong, or cannot be verified."""
+    """The answer is proven wrong (`verification_failed`) or cannot be verified (`unverified`), or the chain went back
+    (`chain_went_back`)."""
 
 
 class UnreadableEventError(Error):

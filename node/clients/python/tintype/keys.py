@@ -42,7 +42,8 @@ class SecretKey:
     _original: SecretKey | None = None
 
     def __init__(self, seed: str, *, passphrase: str | bytes | None = None) -> None:
-        """Imports a key from its seed, which is 64 hex digits, or from the text of a key file."""
+        """Imports a key from its seed, which is 64 hex digits, or from the text of a key file: see `load`. The hex may
+        begin with `0x`."""
         if not isinstance(seed, str):
             message = f"the seed must be str, not {type(seed).__name__}"
             raise InputError(KEY_ERROR, message, "give 64 hex digits, or use `SecretKey.load` for a file")
@@ -79,7 +80,11 @@ class SecretKey:
     def load(cls, path: str | os.PathLike[str], *, passphrase: str | bytes | None = None) -> SecretKey:
         """Reads a key file, such as `testnet/keys/alice`, the document of `tintype keys export
         --json`, or an Ed25519 key of OpenSSL or ssh-keygen. `passphrase` opens a file of `tintype keys protect` or
-        OpenSSL. Raises `OSError` or `InputError`."""
+        OpenSSL, but not one of ssh-keygen. The file has at most 64 KiB, in UTF-8 or UTF-16.
+
+        If the key has replaced an account's first one, that account is taken from the document of `keys export`, or
+        from the note that the command line keeps beside its key file. Raises `OSError` or `InputError`.
+        """
         secret, account = _read(read_file(path, KEY_FILE_BYTES_MAX, KEY_ERROR), str(path), passphrase)
         key, account = cls(secret.private_bytes_raw().hex()), _linked_account(path) or account
         return key if account == key.address else key.for_account(account)

@@ -63,10 +63,28 @@ class Reader:
         unverified: bool = False,
         allow_http: bool = False,
     ) -> None:
-        """`urls` are those of nodes of one chain, such as `localhost:26001`. A `USER:PASSWORD@` in one is for its
-        proxy. `token` is that of the only node, or has one for each URL. `max_age` is in seconds. Without `trust`,
-        reads need `unverified=True`, and then return whatever a node says. A token or a password for an `http://` URL
-        of another host needs `allow_http=True`."""
+        """`urls` name nodes of one chain: each is a node's URL, that of its explorer, or `HOST:PORT`. The path prefix
+        of a proxy is kept. `TINTYPE_CA_FILE` names a private certificate authority.
+
+        `trust` is the genesis, or a block from a source that you trust. The client follows changes of the validators
+        from there, but cannot verify earlier blocks. Without `trust`, reads need `unverified=True`, and then return
+        whatever a node says. Sending, `status`, `events`, `query` and `members` need neither.
+
+        `min_height` is the lowest height of an answer about the latest state, such as that of another app's write.
+        `max_age` is the highest age of its block, in seconds. Raise it for a chain that idles for longer, or for a
+        follower of some spaces; `math.inf` sets no limit.
+
+        `token` is that of the only node, or has one for each URL. A percent-encoded `USER:PASSWORD@` in a URL is for
+        its proxy. The token then goes in the header `Tintype-Token`, in place of `Authorization: Bearer`. Neither ever
+        appears in an error. With an `http://` URL that is not `localhost` or a loopback address, either raises
+        `InputError` with the code `plain_http`, unless you pass `allow_http=True` or set `TINTYPE_ALLOW_HTTP=1`.
+
+        A node that denies access is skipped. If all do, reads, senders and streams fail with `unauthorized` or
+        `forbidden`. If the rest are unreachable, a running sender first waits 30 seconds for them, and a stream 60.
+
+        A request fails when its node is silent for 10 seconds, is slower than 8 kB/s, or redirects. An answer may use
+        gzip, and has at most 64 MiB after decompression.
+        """
         if not urls:
             raise InputError("malformed", "give the URL of at least one node")
         self._choice = NodeChoice(nodes_at(urls, token, checked(bool, allow_http, "`allow_http`")))
@@ -103,7 +121,8 @@ class Reader:
     def close(self) -> None:
         """Closes the connections, the streams and the senders of this client. Any thread can call it.
 
-        A read that waits raises the error `closed`, as do all later ones.
+        A read that waits raises the error `closed`, as do all later ones. The loop over a stream ends, and a payment
+        that may be committed raises `UndecidedError`.
         """
         self._closer.close()
         for part in (*self._streams, *self._senders, *self.nodes):

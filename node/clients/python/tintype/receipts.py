@@ -47,7 +47,7 @@ class ProgramError:
 
 @dataclass(frozen=True)
 class Receipt:
-    """What the programs in a transaction did."""
+    """What the programs in a transaction did. Integers in results and events are `int`, also beyond 64 bits."""
 
     id: str
     height: int

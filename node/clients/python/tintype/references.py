@@ -46,7 +46,10 @@ class Unit:
 
 
 def memo(text: str) -> Put:
-    """The operation that says what the payment before it is for."""
+    """The operation that says what the payment before it is for.
+
+    The text has 1 to 256 bytes, and no control characters. It need not be unique, and only the block keeps it.
+    """
     return text_put(Memo(_checked_text(text, "a memo", MEMO_BYTES_MAX)))
 
 

@@ -59,6 +59,8 @@ class VerifiedAnswer:
 def verify_answer(text: str | bytes, trust: Genesis | Checkpoint) -> VerifiedAnswer:
     """Verifies what `Client.save_proof` or `tintype query --proof --json` wrote, without any node.
 
+    Read the facts from the result's `proven`, and check that they are about what you asked.
+
     A `Checkpoint` must be the answer's own block. Raises `NotVerifiedError` with the code
     `verification_failed` if the answer is false, and with `unverified` if its proof is incomplete or
     needs another genesis. A text that is no saved proof raises `Error` with `bad_answer`.

@@ -65,7 +65,19 @@ def _check_seeded_key(client: Client, key: SecretKey) -> None:
 
 class Sender:
     """Sends transactions of one account. Many threads can share it, but use only one sender for each account in a
-    program."""
+    program.
+
+    The sender measures how fast the chain commits, and keeps about two seconds of work in flight. It queues the other
+    transactions, and signs each when its turn comes. It retries each until its result is final, and keeps the process
+    from exiting until then, also after a `submit` from a daemon thread. A transaction that cannot pay its fee does not
+    block later ones: the sender fills its nonce with a transfer of 0.
+
+    If the client has no `trust`, the sender verifies from the genesis of the chain that its nodes name, and results
+    have `verified=False`.
+
+    A random salt in each signature gives identical payments different ids. A key with a custom `sign` method, such as
+    a hardware key, gets a `Salt` operation instead.
+    """
 
     def __init__(self, client: Client, key: SecretKey, on_signed: Callable[[Transaction], None] | None = None) -> None:
         """`on_signed` is called before a transaction is sent. It can get several for one `send`, and transfers
@@ -94,15 +106,28 @@ class Sender:
         """Sends a transaction and waits until it is in a block. Applies either all operations or none.
 
         The chain applies a `reference` once for the account. After any error or crash, call this again: a repeat
-        returns the first result, with `repeated`. With other operations, the error is `reference_used`.
+        returns the first result, with `repeated`, and costs no fee. If its block is pruned, `block_hash` and `index`
+        are `None`. With other operations or memos, the error is `reference_used`, with the `id` and `height` in
+        `details["first"]`. A reference has 1 to 128 bytes, no control characters, and no space at either end. `None`
+        is an `InputError`: to send without a reference, leave the argument out.
 
         Without a reference, this sender remembers a call that has ended undecided. An identical call within ten
-        minutes continues it, and returns its result with `repeated`. A later one raises `already_sent`. `again` makes
-        a further payment instead. `new_address` confirms hex that neither the chain nor this program knows.
+        minutes continues it, and returns its result with `repeated`. A later one raises `already_sent`, with the `id`,
+        `status` and `height` in `details["first"]`. `again` makes a further payment instead. The sender remembers up to
+        100,000 such calls, or 64 MiB, and forgets one once you have its proven result, also from `Client.transaction`.
 
-        Raises `InputError` before it signs a wrong value, and `RefusedError` if the transaction
-        failed. Raises `UndecidedError` with the code `timeout` after `timeout` seconds. By default, it does so
-        when no transaction of this sender has got into a block for 60 seconds.
+        Hex has no checksum, so the sender looks up each recipient, writer, owner, new key, validator or member in hex
+        on the chain, once per value. If no account belongs to it, the error is `new_address`, unless this process has
+        created or loaded its key, or you pass `new_address=True`. A public key in place of an address, or the reverse,
+        is `malformed` if the keys of this process, the trusted genesis or the chain's accounts show the mix-up.
+
+        Raises `InputError` before it signs a wrong value: a `bool`, `float` or `str` as a number, a number out of
+        range, a value that is not bytes, one address as `writers`, a list as an operation (write `send(*operations)`),
+        or a space, key or value that is the sender's seed or contains its hex.
+
+        Raises `RefusedError` if the transaction failed. Raises `UndecidedError` with the code `timeout` after `timeout`
+        seconds, and keeps retrying in the background. By default, it times out when no transaction of this sender has
+        got into a block for 60 seconds.
         """
         return self._wait(self._start(operations, reference, timeout, again, new_address), timeout)
 
@@ -172,6 +197,9 @@ class Sender:
         """Calls a method of a program, like `send`, and returns its receipt.
 
         If the program fails, the error has the code `program_failed`, and `kind` and `fuel` in its details.
+
+        A repeat reads its receipt from the block of the original call. If no node has that block, the details of the
+        error contain the original `id`, with `status` set to `committed`.
         """
         future = self._start((call(program, method, arguments, amount=amount),), reference, timeout, again, False)
         status = self._wait(future, timeout)
@@ -202,15 +230,16 @@ class Sender:
     ) -> Future:
         """Like `send`, but returns at once. The future can be cancelled until the transaction is signed.
 
-        It raises the `InputError` for hex that only the chain shows to be wrong. If its `result` times out, an
-        identical call continues it, as after a timeout of `send`.
+        It raises the `InputError` for hex that only the chain shows to be wrong. If its `result` times out, or you try
+        to cancel it too late, an identical call continues it, as after a timeout of `send`.
         """
         return self._submitted(self._begin(self._checked(operations, reference, new_address), again))
 
     def resume(self, transaction: Transaction) -> Future:
         """Sends a transaction that an earlier run of the program has signed, unless it is already in a block.
 
-        If another one has used its nonce, the error is `stale_nonce`. That one may have the same operations.
+        If it has expired, it is signed again with the same nonce. If another one has used its nonce, the error is
+        `stale_nonce`. The payment may still have been made, by a later transaction of the same `send`.
         """
         if not isinstance(transaction, Transaction):
             raise wrong_type("the transaction", "Transaction", transaction, "use `Transaction.decode(stored)`")
@@ -237,8 +266,8 @@ class Sender:
         return self
 
     def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
-        """Unless the block has raised, first waits for the futures of `submit` while the chain makes progress. Raises
-        `UndecidedError` if some remain."""
+        """Unless the block has raised, first waits for the futures of `submit`. Raises `UndecidedError` if some
+        remain, and no transaction gets into a block for 10 seconds."""
         with closing(self):
             if kind is None:
                 self._loop.finish()

@@ -46,6 +46,7 @@ class StatementLine(PlacedMovement):
 class ProvenParts:
     opening: bool
     closing: bool
+    """False while no certified block is after the time `until`, because the statement can still grow."""
     sum: bool
     """Whether the lines add up to the difference of two proven balances."""
 
