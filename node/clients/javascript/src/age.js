@@ -8,7 +8,7 @@ import { request } from './http.js';
 import { asRequest, malformed } from './input.js';
 
 /** @typedef {import('./endpoint.js').Target} Target */
-/** @typedef {number | string} Duration milliseconds, or a text such as `'90s'`, `'5m'`, `'2h'` or `'7d'` */
+/** @typedef {number | string} Duration milliseconds, `Infinity`, or a text such as `'90s'`, `'5m'`, `'2h'` or `'7d'` */
 
 export const MAX_AGE_MS = 60_000;
 /** @type {Record<string, number>} */

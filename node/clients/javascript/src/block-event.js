@@ -20,7 +20,8 @@ import { readContent } from './transaction.js';
 
 /**
  * A final block. With a filter, it lists only the matching transactions, which may be none. `reports` is how many transactions are reports
- * of nodes, or pages of receipts. `sent_transactions` counts the others. `receipts` says what the programs in `details` did.
+ * of nodes, or pages of receipts. `sent_transactions` counts the others. No proof covers these two.
+ * `receipts` says what the programs in `details` did.
  * @typedef {{ event: 'block', position: import('./position.js').Position, verified: boolean, height: number, round: number, hash: string,
  *   state_root: string, proposer: string, time: number, transactions: number, reports: number, sent_transactions: number,
  *   transaction_ids: string[], details?: (TransactionDetail & { verified: boolean })[], receipts?: Receipt[] }} BlockEvent

@@ -42,7 +42,15 @@ import { checkComplete, momentText, readStatement } from './statement.js';
 /** The paths that answer from the newest state, unless they name a height. */
 const STATE_PATH = /^\/v1\/(accounts|spaces|validators|parameters|members)\b(?!.*[?&]height=)/;
 
-/** Reads one chain. If a node does not answer, lacks the data, or answers wrongly, the next one is asked. */
+/**
+ * Reads one chain. If a node does not answer, lacks the data, or answers wrongly, the next one is asked.
+ *
+ * An unknown option is `bad_request`, unless the object has every option of the method besides `minHeight` and `maxAge`. So you can pass an
+ * answer or an event to read at its `height`. Reads and `send` can be passed to `Array.map`.
+ *
+ * No URL can name a key or space `.` or `..`, so it is read with a range proof, which needs cryptography. A page of such a key's history can
+ * be short although `next` is set, and such a space has no `history`.
+ */
 export class Client {
   #reads;
   /** @type {import('./evidence.js').SenderAccess | undefined} */
@@ -55,8 +63,8 @@ export class Client {
   #lifetime = this.#closing;
 
   /**
-   * @param {string | URL | (string | URL)[]} [nodes] URLs of nodes. By default the one that the
-   *   page comes from. A `USER:PASSWORD@` in one is for its proxy
+   * @param {string | URL | (string | URL)[]} [nodes] URLs of nodes or their explorers, or `HOST:PORT`. By default the one that the
+   *   page comes from. A path and a `USER:PASSWORD@` in one are for its proxy
    * @param {ClientOptions} [options]
    */
   constructor(nodes = '', options = {}) {
@@ -172,9 +180,7 @@ export class Client {
     return this.#reads.entry(pathOf(space, key), { kind: 'record', space, key_hex }, at);
   }
 
-  /**
-   * The transaction that an account has applied under a reference. The error is `not_found` if there is none.
-   */
+  /** The transaction that an account has applied under a reference. The error is `not_found` if there is none. */
   async reference(/** @type {string} */ account, /** @type {string} */ text, /** @type {AtHeight} */ at = {}) {
     return this.#reads.readState(at, (ask) => readReference(ask, account, text));
   }
@@ -284,7 +290,7 @@ export class Client {
   }
 
   /**
-   * A block by its height or hash.
+   * A block by its height or hash. `details` adds the contents of its transactions. Its `protocol_version` is the one in force.
    * @param {number | string} [name]
    * @param {Fresh & { details?: boolean }} [options]
    * @returns {Promise<Block>}
@@ -303,7 +309,10 @@ export class Client {
     return this.#reads.read({ minHeight, maxAge: Infinity }, read, ({ height }) => (name === 'latest' ? height : Infinity));
   }
 
-  /** @returns {Promise<TransactionStatus>} */
+  /**
+   * If its block may be pruned, `not_found` has `details.first_height_searched`, and `details.complete` is false.
+   * @returns {Promise<TransactionStatus>}
+   */
   async transaction(/** @type {string} */ id, /** @type {Fresh} */ options = {}) {
     if (isMapped(arguments)) options = {};
     const found = await this.#reads.lookUp(id, options, async (from, digits, verify) => (await lookUp(from, digits, verify)).found);
@@ -313,9 +322,9 @@ export class Client {
 
   /**
    * The transactions of an account, a space or a record, newest first. `before` is `next` of the page before. Each one is verified with its
-   * path, unless `verify` is false. That none is missing is the word of the node. `past` includes the chains that this one continues,
-   * and is true by default. What one node lacks comes from the others. A page that reaches blocks which no node has searched is the error
-   * `incomplete`, unless `allowIncomplete` is set. With only `space`, `failed` adds the failed calls of its program.
+   * path, unless `verify` is false or it is before the trusted block. That none is missing is the word of the node. `past` includes the chains
+   * that this one continues, and is true by default. What one node lacks comes from the others. A page that reaches blocks which no node has
+   * searched is the error `incomplete`, unless `allowIncomplete` is set. With only `space`, `failed` adds the failed calls of its program.
    * @param {{ account: string } | { space: string, key?: string | Uint8Array }} of
    * @param {Fresh & { before?: string | null, limit?: number, verify?: boolean, past?: boolean, failed?: boolean,
    *   allowIncomplete?: boolean }} [page]
@@ -422,7 +431,8 @@ export class Client {
 
   /**
    * Follows the payments to an account, each once and in order. `after` is the last saved position. Without one, or with null, the
-   * stream begins at `options.from`, or else now. A node could omit a payment, which a `statement` would show.
+   * stream begins at `options.from`, or else at its first read. `undefined` is `bad_request`, because it could skip payments.
+   * A node could omit a payment, which a `statement` would show.
    * @param {string} account
    * @param {[] | [after: After | null, options?: PaymentOptions]} start
    * @returns {Stream<Payment>}

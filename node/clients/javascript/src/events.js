@@ -19,6 +19,8 @@ import { headAfter, positionOf, readPosition, wentBack } from './position.js';
 /** @import { Reads } from './reads.js' */
 
 /**
+ * A stream reads only as fast as your loop takes its events, and throws when all nodes have failed for good. With only `from`, it notices an
+ * earlier restore, but no other rollback, so save positions.
  * @typedef {object} EventOptions
  * @property {number} [from] the height of the first block. By default the one after the newest block
  * @property {After | null} [after] the last `position` of an earlier stream. This one continues after it, and fails if the chain does not

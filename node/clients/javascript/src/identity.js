@@ -118,7 +118,7 @@ export const parseAddress = (address) => parse('tt', address);
 /** The hex of a public key, which is `ttpub1...` or hex. @type {(publicKey: string) => string} */
 export const parsePublicKey = (publicKey) => parse('ttpub', publicKey);
 
-/** An address as `tt1...`. @type {(address: string) => string} */
+/** An address as `tt1...` (bech32m, BIP 350). @type {(address: string) => string} */
 export const formatAddress = (address) => encode('tt', parseAddress(address));
 
 /** A public key as `ttpub1...`. @type {(publicKey: string) => string} */

@@ -56,7 +56,8 @@ export class Key {
   }
 
   /**
-   * The same key, for an account whose key it has replaced. Its transactions and its `address` are then that account's.
+   * The same key, for an account whose key it has replaced. Its transactions and its `address` are then that account's. Each ends with a put
+   * that names the account. Of all key files, only the JSON of `tintype keys export` has the account.
    * @type {(account: string) => Key}
    */
   forAccount(account) {
@@ -75,8 +76,8 @@ export class Key {
   /**
    * @param {string | Uint8Array} text the content of a key file: the seed as 64 hex digits, the
    *   JSON of `tintype keys export`, or an Ed25519 key of OpenSSL or OpenSSH
-   * @param {{ passphrase?: string } | number} [options] `passphrase` opens a file of `tintype keys protect` or OpenSSL.
-   *   A number is the index of `Array.map`
+   * @param {{ passphrase?: string } | number} [options] `passphrase` opens a file of `tintype keys protect`, or of OpenSSL with PBKDF2 and
+   *   AES-256-CBC, but not of OpenSSH. A number is the index of `Array.map`
    */
   static async import(text, options) {
     const { seed, ...named } = await openKeyFile(text, typeof options === 'object' ? options?.passphrase : undefined);

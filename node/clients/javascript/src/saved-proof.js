@@ -48,6 +48,7 @@ const CHECKS = {
 /**
  * Verifies a saved proof without any node. The error is `verification_failed` if the answer is false,
  * `unverified` if its proof is incomplete or needs another genesis, and `bad_answer` if the text is no saved proof.
+ * Read the facts from `proven`, and check that they are about what you asked.
  * @param {string} text the file that `saveProof` or `tintype query --proof --json` wrote
  * @param {string} trust the text of the genesis file, or the answer's own block as `HEIGHT:HASH`
  * @returns {Promise<VerifiedAnswer>}

@@ -1,7 +1,7 @@
 export type Target = import('./endpoint.js').Target;
 export type Duration = number | string;
 /** @typedef {import('./endpoint.js').Target} Target */
-/** @typedef {number | string} Duration milliseconds, or a text such as `'90s'`, `'5m'`, `'2h'` or `'7d'` */
+/** @typedef {number | string} Duration milliseconds, `Infinity`, or a text such as `'90s'`, `'5m'`, `'2h'` or `'7d'` */
 export declare const MAX_AGE_MS = 60000;
 /** @type {(given: Duration | null | undefined, otherwise: number) => number} */
 export declare const maxAgeOf: (given: Duration | null | undefined, otherwise: number) => number;

@@ -134,11 +134,14 @@ export type OwnOptions = {
      */
     unverified?: boolean;
     /**
-     * that of the only node, or an object with one for each URL
+     * that of the only node, or an object with one for each URL. It is sent as
+     * `Authorization: Bearer`, or as `Tintype-Token` if the URL has a password. Neither appears in `nodes` or an error, or follows a redirect
+     * out of the node's URL
      */
     token?: import('./endpoint.js').Tokens | null;
     /**
-     * allows a token or a password for an `http://` URL of another host
+     * allows a token or a password for an `http://` URL of another host, or of loopback if
+     * `NODE_USE_ENV_PROXY` sends its requests to a proxy. So does `TINTYPE_ALLOW_HTTP=1`. Otherwise the error is `plain_http`
      */
     allowHttp?: boolean;
     /**
@@ -196,14 +199,17 @@ export type ClientOptions = Fresh & OwnOptions;
  * from an older block, by default one minute.
  * @typedef {{ minHeight?: number, maxAge?: Duration }} Fresh
  */
-/** @typedef {{ height?: number, minHeight?: number, maxAge?: Duration }} AtHeight */
+/** @typedef {{ height?: number, minHeight?: number, maxAge?: Duration }} AtHeight `height` names a recent state, or that of a snapshot */
 /** @typedef {AtHeight & { after?: string | null, limit?: number }} PageOptions `after` is `next_after` of the page before */
 /**
  * @typedef {object} OwnOptions
  * @property {string} [trust] the text of the genesis file, or a block as `HEIGHT:HASH`. Answers are verified from there on
  * @property {boolean} [unverified] takes the word of the nodes where nothing can be verified. Otherwise such reads fail
- * @property {import('./endpoint.js').Tokens | null} [token] that of the only node, or an object with one for each URL
- * @property {boolean} [allowHttp] allows a token or a password for an `http://` URL of another host
+ * @property {import('./endpoint.js').Tokens | null} [token] that of the only node, or an object with one for each URL. It is sent as
+ *   `Authorization: Bearer`, or as `Tintype-Token` if the URL has a password. Neither appears in `nodes` or an error, or follows a redirect
+ *   out of the node's URL
+ * @property {boolean} [allowHttp] allows a token or a password for an `http://` URL of another host, or of loopback if
+ *   `NODE_USE_ENV_PROXY` sends its requests to a proxy. So does `TINTYPE_ALLOW_HTTP=1`. Otherwise the error is `plain_http`
  * @property {(string | URL)[]} [spaceFollowers] the nodes that follow only some spaces. They are as old as their snapshots, so `maxAge` does not apply
  * @property {AbortSignal} [signal] closes the client
  */

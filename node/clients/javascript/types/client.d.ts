@@ -10,13 +10,21 @@ import type { Payment, PaymentOptions } from './incoming.js';
 import type { After } from './position.js';
 import type { Receipt } from './programs.js';
 import type { Statement } from './statement.js';
-/** Reads one chain. If a node does not answer, lacks the data, or answers wrongly, the next one is asked. */
+/**
+ * Reads one chain. If a node does not answer, lacks the data, or answers wrongly, the next one is asked.
+ *
+ * An unknown option is `bad_request`, unless the object has every option of the method besides `minHeight` and `maxAge`. So you can pass an
+ * answer or an event to read at its `height`. Reads and `send` can be passed to `Array.map`.
+ *
+ * No URL can name a key or space `.` or `..`, so it is read with a range proof, which needs cryptography. A page of such a key's history can
+ * be short although `next` is set, and such a space has no `history`.
+ */
 export declare class Client {
     #private;
     nodes: string[];
     /**
-     * @param {string | URL | (string | URL)[]} [nodes] URLs of nodes. By default the one that the
-     *   page comes from. A `USER:PASSWORD@` in one is for its proxy
+     * @param {string | URL | (string | URL)[]} [nodes] URLs of nodes or their explorers, or `HOST:PORT`. By default the one that the
+     *   page comes from. A path and a `USER:PASSWORD@` in one are for its proxy
      * @param {ClientOptions} [options]
      */
     constructor(nodes?: string | URL | (string | URL)[], options?: ClientOptions);
@@ -70,9 +78,7 @@ export declare class Client {
      * @returns {Promise<SpaceRecord & Source>}
      */
     record(space: string, key: string | Uint8Array, at?: AtHeight): Promise<SpaceRecord & Source>;
-    /**
-     * The transaction that an account has applied under a reference. The error is `not_found` if there is none.
-     */
+    /** The transaction that an account has applied under a reference. The error is `not_found` if there is none. */
     reference(/** @type {string} */ account: string, /** @type {string} */ text: string, /** @type {AtHeight} */ at?: AtHeight): Promise<import("./references.js").AppliedReference>;
     /** The unit in which people write the chain's amounts, or null. */
     unit(/** @type {AtHeight} */ at?: AtHeight): Promise<import("./references.js").Unit | null>;
@@ -149,7 +155,7 @@ export declare class Client {
         verified: boolean;
     }>;
     /**
-     * A block by its height or hash.
+     * A block by its height or hash. `details` adds the contents of its transactions. Its `protocol_version` is the one in force.
      * @param {number | string} [name]
      * @param {Fresh & { details?: boolean }} [options]
      * @returns {Promise<Block>}
@@ -157,13 +163,16 @@ export declare class Client {
     block(name?: number | string, options?: Fresh & {
         details?: boolean;
     }): Promise<Block>;
-    /** @returns {Promise<TransactionStatus>} */
+    /**
+     * If its block may be pruned, `not_found` has `details.first_height_searched`, and `details.complete` is false.
+     * @returns {Promise<TransactionStatus>}
+     */
     transaction(/** @type {string} */ id: string, /** @type {Fresh} */ options?: Fresh): Promise<TransactionStatus>;
     /**
      * The transactions of an account, a space or a record, newest first. `before` is `next` of the page before. Each one is verified with its
-     * path, unless `verify` is false. That none is missing is the word of the node. `past` includes the chains that this one continues,
-     * and is true by default. What one node lacks comes from the others. A page that reaches blocks which no node has searched is the error
-     * `incomplete`, unless `allowIncomplete` is set. With only `space`, `failed` adds the failed calls of its program.
+     * path, unless `verify` is false or it is before the trusted block. That none is missing is the word of the node. `past` includes the chains
+     * that this one continues, and is true by default. What one node lacks comes from the others. A page that reaches blocks which no node has
+     * searched is the error `incomplete`, unless `allowIncomplete` is set. With only `space`, `failed` adds the failed calls of its program.
      * @param {{ account: string } | { space: string, key?: string | Uint8Array }} of
      * @param {Fresh & { before?: string | null, limit?: number, verify?: boolean, past?: boolean, failed?: boolean,
      *   allowIncomplete?: boolean }} [page]
@@ -274,7 +283,8 @@ export declare class Client {
     events(options?: EventOptions): Stream<BlockEvent | NodeEvent>;
     /**
      * Follows the payments to an account, each once and in order. `after` is the last saved position. Without one, or with null, the
-     * stream begins at `options.from`, or else now. A node could omit a payment, which a `statement` would show.
+     * stream begins at `options.from`, or else at its first read. `undefined` is `bad_request`, because it could skip payments.
+     * A node could omit a payment, which a `statement` would show.
      * @param {string} account
      * @param {[] | [after: After | null, options?: PaymentOptions]} start
      * @returns {Stream<Payment>}

@@ -24,7 +24,7 @@ export declare function readIdentity(prefix: "tt" | "ttpub", text: unknown, what
 export declare const parseAddress: (address: string) => string;
 /** The hex of a public key, which is `ttpub1...` or hex. @type {(publicKey: string) => string} */
 export declare const parsePublicKey: (publicKey: string) => string;
-/** An address as `tt1...`. @type {(address: string) => string} */
+/** An address as `tt1...` (bech32m, BIP 350). @type {(address: string) => string} */
 export declare const formatAddress: (address: string) => string;
 /** A public key as `ttpub1...`. @type {(publicKey: string) => string} */
 export declare const formatPublicKey: (publicKey: string) => string;
