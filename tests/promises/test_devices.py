@@ -117,6 +117,20 @@ class Validators(Scene):
         self.assertEqual((signer.poll(), self.device.logins()[1]), (None, 0))
         stop(signer)
 
+    def test_a_validator_does_not_count_as_voting_while_its_signer_skips_heights(self):
+        program, (net, start_signer) = self.program, self.begin("g", "h", 11)
+        signer = start_signer()
+        program(self.add)
+        eventually("h votes", lambda: program.status("h")["voting"])
+        net.commit("g", *net.payments("alice", 1))
+        stop(signer)
+        for guard in program.folder.glob("h-signer/guard-*"):
+            guard.unlink()
+        start_signer()
+        # The chain needs both validators, so the skipped heights never pass.
+        eventually("h names the cause", lambda: "has signed below height" in "".join(program.status("h")["problems"]))
+        self.assertFalse(program.status("h")["voting"])
+
     def test_a_long_report_is_in_the_picture(self):
         # Sixteen short pages hold 816 ids, so the second report must be signed by its hash.
         for plain, node, protocol, count in (("c", "d", 10, 200), ("e", "f", 11, 400)):

@@ -25,7 +25,7 @@ pub struct Status {
     pub chain_name: String,
     /// Whether the node is a validator of the next height.
     pub validator: bool,
-    /// Whether the node votes. False on a validator that lost its data and does not know yet what it signed before.
+    /// Whether the node votes. False while a validator or its signer does not know what it has signed before.
     pub voting: bool,
     /// Whether the node follows the chain.
     pub ready: bool,

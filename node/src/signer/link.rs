@@ -80,6 +80,11 @@ impl SignerLink {
         self.state() == SignerState::Active { floor } && !self.has_seen_vote.load(Ordering::Relaxed)
     }
 
+    /// Whether the signer refuses to vote at this height, because its guard began after it.
+    pub fn skips(&self, height: Height) -> bool {
+        matches!(self.state(), SignerState::Active { floor } if height < floor)
+    }
+
     /// Says which height the node decides next, and connects if it must. An active node gets its
     /// certificate, which is not verified yet.
     pub fn heartbeat(&self, next: Height) -> Option<NodeCertificate> {

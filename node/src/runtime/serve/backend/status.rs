@@ -83,6 +83,7 @@ impl PinnedNode<'_> {
         let prepares_signer = peers > 0
             && !tip.is_validator(&services.id.public_key)
             && (services.signer.as_ref()).is_some_and(|signer| signer.may_lack_floor());
+        let is_skipped = (services.signer.as_ref()).is_some_and(|one| one.skips(tip.height.next()));
         let ready = tip.has_committed()
             && sync.is_none()
             && !services.may_lag_with_peers(tip)
@@ -100,7 +101,7 @@ impl PinnedNode<'_> {
             chain_id: services.id.chain_id,
             chain_name: services.id.genesis.chain_name.clone(),
             validator: tip.is_validator(&services.id.public_key) && !services.is_spare(),
-            voting: services.replica.is_voting(),
+            voting: services.replica.is_voting() && !is_skipped,
             height: tip.height,
             earliest_block,
             backfill: services.peers.backfill.as_ref().map(|backfill| Backfill {
