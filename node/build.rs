@@ -27,7 +27,7 @@ fn main() {
         let mut content =
             content.replace(&format!("../{}/", CLIENT.0), &format!("..{}/", CLIENT.1));
         if path.ends_with(".js") {
-            content = content.split_inclusive('\n').map(without_comment).collect();
+            content = without_comments(&content);
         }
         format!("({path:?}, {content:?}.as_bytes()),\n")
     };
@@ -36,15 +36,27 @@ fn main() {
     fs::write(out.join("explorer_files.rs"), format!("&[\n{lines}]\n")).unwrap();
 }
 
-/// Empties a line that is only a comment. The page gets smaller, and errors keep their line numbers.
-fn without_comment(line: &str) -> &str {
-    let text = line.trim();
-    let is_doc_comment = text.starts_with("/**") && text.find("*/") == Some(text.len() - 2);
-    if is_doc_comment || text.starts_with("//") {
-        "\n"
-    } else {
-        line
+/// Empties the lines that are only comments. The page gets smaller, and errors keep their line numbers.
+fn without_comments(script: &str) -> String {
+    let (mut kept, mut is_in_comment) = (String::new(), false);
+    for line in script.split_inclusive('\n') {
+        let text = line.trim();
+        let is_doc_comment = is_in_comment || text.starts_with("/**");
+        match text.split_once("*/") {
+            Some((_, code)) if is_doc_comment => {
+                is_in_comment = false;
+                kept += code;
+                kept.push('\n');
+            }
+            None if is_doc_comment => {
+                is_in_comment = true;
+                kept.push('\n');
+            }
+            _ if text.starts_with("//") => kept.push('\n'),
+            _ => kept += line,
+        }
     }
+    kept
 }
 
 fn collect(folder: &Path, path: &str, files: &mut Vec<(String, PathBuf)>) {

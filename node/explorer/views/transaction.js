@@ -1,7 +1,7 @@
 // A transaction: what it does, and what became of it.
 
 import { stringifyExactly } from '../../clients/javascript/src/http.js';
-import { usesPrograms } from '../../clients/javascript/src/meaning.js';
+import { meaningOf, usesPrograms } from '../../clients/javascript/src/meaning.js';
 import { h } from '../lib/element.js';
 import { text } from '../lib/routes.js';
 import { account, describe, failureMessage, foreign, reason, record, sentence, VALUE_LENGTH_MAX } from '../lib/sentences.js';
@@ -54,7 +54,7 @@ function certificateCard({ id, height, certified }, context) {
 
 /** The values that a sentence cuts off, or gives only by their size. @type {(operations: any[], context: Context) => Content} */
 function valuesCard(operations, context) {
-  const isCut = (/** @type {any} */ { kind, space, value }) => kind === 'put' && space !== '' && (value === null || value.length > VALUE_LENGTH_MAX);
+  const isCut = (/** @type {any} */ one) => meaningOf(one).kind === 'put' && (one.value === null || one.value.length > VALUE_LENGTH_MAX);
   const whole = (/** @type {any} */ { space, key, key_hex, value, value_hex }, /** @type {number} */ at) => [
     h('p', null, record(space, key, key_hex)),
     longText(context, `value ${at}`, value ?? value_hex.replace(/../g, '$& '), JSON_LENGTH_MAX, (shown) => h('pre', { dir: 'auto' }, shown)),
