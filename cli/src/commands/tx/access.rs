@@ -10,7 +10,7 @@ use ledger::members::NetworkChange;
 
 #[derive(Clone, Copy, Debug, Subcommand)]
 pub enum NetworkCommand {
-    /// Accept only validators and members as peers, and require tokens off loopback
+    /// Accept only validators and members as peers, and require tokens
     Private,
     /// Accept any peer again
     Open,
