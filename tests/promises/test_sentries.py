@@ -186,12 +186,20 @@ class Sentries(unittest.TestCase):
         program.configure("paris-sentry", 'address = "127.0.0.1:', 'address = "[::ffff:127.0.0.1]:')
         program(f"remote add paris {program.url('paris')} --dir paris-sentry")
         program.start_node("paris-sentry")
-        eventually("a token shows the address", lambda: address in str(program.get("paris-sentry", "v1/peers")))
+
+        def shown_address():
+            peers = program.get("paris-sentry", "v1/peers")["peers"]
+            return next((peer["address"] for peer in peers if peer["role"] == "validator"), None)
+
+        # If the validator dials first, the connection comes from another port than the one it listens on.
+        shown = eventually("a token shows the address", shown_address)
+        self.assertRegex(shown, r"^/ip4/127\.0\.0\.1/tcp/\d+")
         self.assertIn(program.url("paris"), str(program.get("paris-sentry", "v1/network")))
         for route in ("v1/peers", "v1/status", "v1/nodes", "v1/network"):
             code, text = request(f"{program.url('paris-sentry')}/{route}")
             self.assertEqual(code, 200)
             self.assertNotIn(address, text)
+            self.assertNotIn(shown, text)
             self.assertNotIn(program.url("paris"), text)
         self.assertEqual(program.status("paris-sentry")["notices"], [])
 
