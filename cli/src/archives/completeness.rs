@@ -27,11 +27,11 @@ impl CompletenessArgs {
     pub fn check(self, context: &Context, found: &Completeness) -> Result<bool> {
         let list = |nodes: &[Address]| Names::of(&context.dir).list(nodes);
         let mut found = found.clone();
-        found.expect_followers(|node| context.dir.has_node(node));
+        found.expect_followers(|node| context.dir.has_left(node));
         let gone = Vec::from_iter(found.silent_followers.difference(&found.missing).copied());
         if !gone.is_empty() {
             context.out.note(&format!(
-                "note: there is no report of followers that have probably left, because this folder does not know them: {}",
+                "note: the picture is without followers that have left the testnet: {}",
                 list(&gone)
             ));
         }

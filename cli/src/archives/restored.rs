@@ -6,7 +6,7 @@ use recovery::restore::{replay::Recovery, report::RestoreReport};
 
 /// Prints the faults of the sources, and fails if the user does not accept a loss.
 pub fn warn(context: &Context, recovery: &mut Recovery, completeness: CompletenessArgs) -> Result {
-    (recovery.completeness).expect_followers(|node| context.dir.has_node(node));
+    (recovery.completeness).expect_followers(|node| context.dir.has_left(node));
     for why in &recovery.warnings {
         context.out.note(&format!("warning: {why}"));
     }

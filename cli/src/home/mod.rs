@@ -112,14 +112,17 @@ impl Home {
         })
     }
 
-    /// Whether this is the address of a node of this folder, or of one of its remotes.
-    pub fn has_node(&self, address: &Address) -> bool {
-        let of_testnet = self.files().nodes().unwrap_or_default().into_iter();
-        let local = of_testnet.map(|node| node.dir).chain(self.own_node());
-        let local = local.filter_map(|dir| Some(dir.key().ok()?.public_key()));
+    /// Whether the node with this address is known to have left. Only a testnet's folder can tell,
+    /// because it contains all of its nodes.
+    pub fn has_left(&self, address: &Address) -> bool {
+        let nodes = self.files().nodes().unwrap_or_default();
+        let local = nodes
+            .iter()
+            .map(|node| Some(node.dir.key().ok()?.public_key()));
         let remotes = self.remotes().unwrap_or_default().into_iter();
-        let mut keys = local.chain(remotes.filter_map(|remote| remote.public_key));
-        keys.any(|key| key.address() == *address)
+        let mut keys = local.chain(remotes.map(|remote| remote.public_key));
+        // A node whose key is unknown may be this one.
+        !nodes.is_empty() && keys.all(|key| key.is_some_and(|key| key.address() != *address))
     }
 
     pub fn address_book(&self) -> Arc<AddressBook> {

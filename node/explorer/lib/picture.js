@@ -52,10 +52,11 @@ export async function readPicture(chain, height, nodes) {
   return withoutGone({ ...shown, height, ...(await readReports(shown.certified, shown.reports ?? [])), verified: true }, nodes);
 }
 
-/** A follower has left if it has sent nothing, and is not among the nodes. The commands have the same rule. @type {(picture: any, nodes: NetworkNode[]) => Picture} */
+/** Only a testnet lists all its nodes, and so shows that a follower has left. The commands have the same rule. @type {(picture: any, nodes: NetworkNode[]) => Picture} */
 function withoutGone(picture, nodes) {
   const silent = picture.certified.reports.filter(({ is_validator, pages }) => !is_validator && pages.length === 0).map(({ node }) => node);
-  const gone = silent.filter((/** @type {string} */ node) => !nodes.some(({ address }) => address === node));
+  const listsAll = nodes.some(({ isTestnet }) => isTestnet);
+  const gone = silent.filter((/** @type {string} */ node) => listsAll && !nodes.some(({ address }) => address === node));
   const missing = picture.missing.filter((/** @type {string} */ node) => !gone.includes(node));
   return { ...picture, complete: missing.length === 0, missing, gone };
 }

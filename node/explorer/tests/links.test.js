@@ -59,5 +59,5 @@ test('a follower that has left makes no picture incomplete, and its page leads t
   await shows(page, 'The chain is running', 'h1');
 
   await page.goto(`${testnet.url}/#/snapshot/${await newestPicture(true)}`);
-  await shows(page, /was pending\. This is without followers that have probably left: tt1\w+\./);
+  await shows(page, /was pending\. This is without followers that have left: tt1\w+\./);
 });

@@ -97,7 +97,7 @@ function summary({ waiting, complete, missing, gone }, { names }) {
   const named = (/** @type {string[]} */ nodes) => listed(nodes.map((node) => names.of(node)));
   const unknown = [
     !complete && [' There is no report of ', named(missing), ', so there may be more.'],
-    gone.length > 0 && h('span', { class: 'soft' }, ' This is without followers that have probably left: ', named(gone), '.'),
+    gone.length > 0 && h('span', { class: 'soft' }, ' This is without followers that have left: ', named(gone), '.'),
   ];
   if (number === 0) return ['No transaction was pending.', unknown];
   const copies = number > 1 && ' Each node keeps a copy of those that it knows.';

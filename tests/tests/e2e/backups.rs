@@ -2,7 +2,7 @@
 
 use crate::{
     by_hand::{Background, StandaloneNode},
-    net::Testnet,
+    net::{Testnet, program},
     program::{number, split_args, text},
     wait::eventually,
 };
@@ -57,6 +57,17 @@ fn every_command_says_whether_an_archive_is_complete() {
     let has_one_silent = |report: &Value| report["silent_followers"].as_array().unwrap().len() == 1;
     assert!(reports.iter().all(has_one_silent), "{reports:?}");
     assert!(number(&reports[0], "blocks_behind") >= 10);
+
+    // Another folder cannot tell whether the follower has left, or is only down.
+    let elsewhere = net.temp_path("elsewhere");
+    fs::create_dir(&elsewhere).unwrap();
+    fs::copy(
+        net.dir().join("genesis.json"),
+        elsewhere.join("genesis.json"),
+    )
+    .unwrap();
+    let line = format!("snapshot verify {file} --require-complete");
+    program(&elsewhere).fails(&line, 4, "incomplete");
 
     fs::remove_file(&path).unwrap();
     net.kill("node3");

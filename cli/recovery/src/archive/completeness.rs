@@ -71,8 +71,8 @@ impl Completeness {
     }
 
     /// Counts the silent followers that have not left as missing.
-    pub fn expect_followers(&mut self, has_stayed: impl Fn(&Address) -> bool) {
-        let stayed = self.silent_followers.iter().filter(|node| has_stayed(node));
+    pub fn expect_followers(&mut self, has_left: impl Fn(&Address) -> bool) {
+        let stayed = self.silent_followers.iter().filter(|node| !has_left(node));
         self.missing.extend(stayed);
     }
 

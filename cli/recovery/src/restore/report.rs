@@ -64,7 +64,7 @@ pub struct RestoreReport {
     unknown: Vec<String>,
     /// The nodes that had not reported. Transactions that waited only there are unknown.
     missing: Vec<Address>,
-    /// Followers that had sent no report. Those that are not in `missing` have probably left.
+    /// Followers that had sent no report. Those that are not in `missing` have left.
     silent_followers: Vec<Address>,
     lapsed_approvals: Vec<LapsedApproval>,
     /// Whether a genesis or a trusted block verified the sources.

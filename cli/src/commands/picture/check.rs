@@ -25,7 +25,7 @@ struct PictureCheckReport {
     height: Height,
     /// The nodes that had not reported. Transactions that waited only there are unknown.
     missing: Vec<Address>,
-    /// Followers that had sent no report. Those that are not in `missing` have probably left.
+    /// Followers that had sent no report. Those that are not in `missing` have left.
     silent_followers: Vec<Address>,
     /// The number of transactions that waited.
     waiting: u64,
@@ -64,7 +64,7 @@ pub(super) fn run(
     let recovery = recover(std::slice::from_ref(&named.location), &options, None)?;
     strict.check_trusted(context, &recovery)?;
     let (trust, supply, mut found) = (recovery.trust, recovery.supply, recovery.completeness);
-    found.expect_followers(|node| context.dir.has_node(node));
+    found.expect_followers(|node| context.dir.has_left(node));
     if found.lacks_picture {
         return Err(no_picture(named.origin().unwrap_or(file)).into());
     }

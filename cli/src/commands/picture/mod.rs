@@ -285,10 +285,10 @@ fn name(names: &Names, address: &Address) -> String {
 }
 
 /// The nodes without which a picture is incomplete. The chain expects a follower for 128 pictures
-/// after its last report, so a silent one counts only if it is still a node of this folder.
+/// after its last report, so one that is known to have left does not count.
 fn missing_nodes(names: &Names, picture: &api::Picture) -> Vec<String> {
     let silent = picture.certified.absent_others();
-    let is_expected = |node: &&Address| !silent.contains(node) || names.dir().has_node(node);
+    let is_expected = |node: &&Address| !silent.contains(node) || !names.dir().has_left(node);
     let missing = picture.missing.iter().filter(is_expected);
     missing.map(|node| name(names, node)).collect()
 }

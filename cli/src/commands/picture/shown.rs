@@ -32,7 +32,7 @@ pub(super) struct ShownPicture {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub open_until: Option<Height>,
     pub missing: Vec<String>,
-    /// Followers that have sent no report. Those that are not in `missing` have probably left.
+    /// Followers that have sent no report. Those that are not in `missing` have left.
     pub silent_followers: Vec<String>,
     pub waiting: Vec<String>,
     pub parts: Vec<ShownPart>,
@@ -134,7 +134,7 @@ impl ShownPicture {
         let complete = match self.missing.as_slice() {
             [] if self.silent_followers.is_empty() => "yes: all nodes have reported".to_owned(),
             [] => format!(
-                "yes, without followers that have probably left: {}",
+                "yes, without followers that have left: {}",
                 short_names(&self.silent_followers)
             ),
             missing => {

@@ -1,4 +1,7 @@
-"""The public reads and streams. `reader` has what they share."""
+"""The public reads and streams. `reader` has what they share.
+
+The file is long because it is one public class, whose docstrings are its reference.
+"""
 
 import json
 import re
