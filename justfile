@@ -7,7 +7,7 @@ gate_simulator := "--profile test --locked -p tintype-tests --bin simulate"
 default:
     @just --list --unsorted
 
-# Run the gate, or one step such as `just ci promises -k restore`; `just ci help` lists them.
+# Run the gate, or one step such as `just ci recovery -k restore`; `just ci help` lists them.
 [positional-arguments]
 ci *STEP:
     .ci/run "$@"

@@ -2,7 +2,7 @@
 
 from datetime import UTC, datetime
 
-from bookkeeping import Books, address
+from harness.books import Books, address
 from harness.program import eventually, fetch, text_of
 
 

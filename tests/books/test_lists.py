@@ -7,7 +7,7 @@ import shutil
 import sqlite3
 from contextlib import closing
 
-from bookkeeping import Books, address, payments, sums
+from harness.books import Books, address, payments, sums
 from harness.program import TIMEOUT_SECONDS, eventually, fetch, text_of
 
 HOLDERS = [(address(("holder", n)), 10**9 + n) for n in range(984)]

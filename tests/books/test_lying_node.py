@@ -5,7 +5,7 @@ import re
 from collections.abc import Callable
 from typing import Any
 
-from bookkeeping import Books
+from harness.books import Books
 from harness.program import eventually, fetch
 from harness.proxy import proxy
 

@@ -6,7 +6,7 @@ import sqlite3
 from contextlib import closing
 from datetime import UTC, datetime
 
-from bookkeeping import Books, address, payments
+from harness.books import Books, address, payments
 from harness.program import ROOT, eventually, example, stop, text_of
 
 LARGE = 2**63 + 5

@@ -4,7 +4,7 @@ import json
 import sqlite3
 from contextlib import closing
 
-from bookkeeping import Books
+from harness.books import Books
 from harness.program import eventually, stop
 
 

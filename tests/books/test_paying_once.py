@@ -4,7 +4,7 @@ import re
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from bookkeeping import Books, address
+from harness.books import Books, address
 from harness.fixtures import set_clock
 from harness.proxy import without_paths
 

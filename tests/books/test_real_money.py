@@ -1,6 +1,6 @@
 """The recipe for real money in docs/guide/books.md gives the balances that the page states."""
 
-from bookkeeping import Books
+from harness.books import Books
 from harness.program import text_of
 from harness.runbooks import Section
 

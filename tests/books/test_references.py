@@ -7,7 +7,7 @@ import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
-from bookkeeping import Books, address
+from harness.books import Books, address
 from harness.program import ROOT, fetch, request, text_of
 
 

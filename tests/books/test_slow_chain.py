@@ -3,7 +3,7 @@
 import json
 from contextlib import ExitStack
 
-from bookkeeping import Books
+from harness.books import Books
 from harness.proxy import proxy
 
 

@@ -1,4 +1,4 @@
-//! The bound on compression. `tests/promises/test_compression.py` tests which answers are compressed.
+//! The bound on compression. `tests/reading/test_compression.py` tests which answers are compressed.
 
 use super::{client, local, test_api};
 

@@ -3,7 +3,7 @@
 import json
 import os
 
-from bookkeeping import Books
+from harness.books import Books
 from harness.program import EMPTY_PROGRAM, text_of
 
 
