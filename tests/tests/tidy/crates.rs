@@ -333,7 +333,13 @@ fn new_projects_get_what_this_repository_tests() {
     let table = |text: String| text.parse::<toml::Table>().unwrap();
     let needs = |text| table(text)["dependencies"].as_table().unwrap().clone();
     assert_eq!(needs(template("sdk.toml")), needs(tested("sdk/Cargo.toml")));
-    let workspace = &table(read("Cargo.toml"))["workspace"]["dependencies"];
+    let workspace = &table(read("Cargo.toml"))["workspace"];
+    let templates = ["project.toml", "sdk.toml", "engine.toml"].map(template);
+    for manifest in templates.into_iter().chain([tested("sdk/Cargo.toml")]) {
+        let needed = table(manifest)["package"].get("rust-version").cloned();
+        assert_eq!(needed.as_ref(), workspace["package"].get("rust-version"));
+    }
+    let workspace = &workspace["dependencies"];
     for (name, version) in needs(template("engine.toml")) {
         assert_eq!(version, workspace[&name], "{name}");
     }

@@ -1,14 +1,35 @@
 //! Checks the text of all files.
 
-use crate::files::{assert_none, files, patterns, rust};
+use crate::files::{assert_none, files, patterns, root, rust};
+use std::path::{Path, PathBuf};
 
+/// The top folders that every Linux host has for the system. The manual names files in them.
+const SYSTEM_FOLDERS: [&str; 6] = ["/etc", "/opt", "/run", "/tmp", "/usr", "/var"];
+
+/// The words of a line that begin with a slash.
+fn absolute_paths(line: &str) -> impl Iterator<Item = &Path> {
+    let is_in_path = |c: char| c.is_alphanumeric() || "/._-~*$})>".contains(c);
+    let words = line.split(move |c| !is_in_path(c)).map(Path::new);
+    words.filter(|path| path.has_root())
+}
+
+/// Whoever pastes a path of their machine takes it from their home, or from beside the checkout.
 #[test]
-fn nothing_names_somebodys_machine() {
-    let machine = patterns(&["/work/", "/root/", "/home/", "/Users/", "/farm"]);
-    let breaches: Vec<_> = files()
-        .iter()
-        .flat_map(|file| file.find(&machine))
-        .collect();
+fn nothing_names_a_folder_of_this_machine() {
+    let checkout = root().canonicalize().unwrap();
+    let own = [checkout.parent().map(Path::to_owned), std::env::home_dir()];
+    let is_personal = |folder: &PathBuf| {
+        folder.parent().is_some() && !SYSTEM_FOLDERS.iter().any(|one| folder.starts_with(one))
+    };
+    let own = Vec::from_iter(own.into_iter().flatten().filter(is_personal));
+    let is_own = |path: &&Path| own.iter().any(|one| path.starts_with(one) && path != one);
+    let mut breaches = Vec::new();
+    for file in files() {
+        for (number, line) in (1..).zip(file.text.lines()) {
+            let found = absolute_paths(line).filter(is_own);
+            breaches.extend(found.map(|path| format!("{}:{number}: {path:?}", file.path)));
+        }
+    }
     assert_none("paths of one machine", &breaches);
 }
 
