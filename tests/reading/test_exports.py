@@ -154,11 +154,11 @@ class Histories(Exports):
     def test_a_block_that_is_too_large_for_one_answer_is_read_in_pages(self) -> None:
         url, genesis = self.program.url("a"), self.program.folder / self.net.genesis
         whole = self.net.get("a", f"blocks/{self.block}?details=true")
-        failure = [(413, json.dumps({"error": {"code": "too_large", "message": "", "help": ""}}).encode())]
+        too_large = 413, json.dumps({"error": {"code": "too_large", "message": "", "help": ""}}).encode()
 
         def answer(path: str, _: Any) -> tuple[int, bytes] | None:
             if not (first := re.search(r"from=(\d+)", path)):
-                return failure[0] if "details=true" in path else None
+                return too_large if "details=true" in path else None
             page = whole["transactions_detail"][int(first[1]) :][:7]
             return 200, json.dumps(whole | {"transactions_detail": page}).encode()
 
@@ -170,8 +170,6 @@ class Histories(Exports):
             body = f"""const block = await client.block({self.block}, {{ details: true }});
                 return block.transactions_detail.map((one) => one.id);"""
             self.assertEqual(javascript([slow], genesis, body), whole["transactions"])
-            failure[0] = (502, b"")
-            self.assertIn("only the ids", self.refusal(line))
 
 
 class Pending(Exports):

@@ -10,7 +10,6 @@ from typing import Any
 from harness.program import HTTP, TIMEOUT_SECONDS, eventually, request, stop
 from harness.proxy import proxy
 from harness.scene import PAY, PAYEE, Network, Scene
-from test_transaction_proofs import UNKNOWN_PARAMETER
 
 import tintype
 from tintype import Transfer, memo
@@ -199,16 +198,6 @@ class Payments(Streams):
         for start, change in cases:
             with self.lying(change, event) as url:
                 self.assert_fails(f"events --from {start} --dir a --node {url}", 4, "verification_failed")
-
-    def test_a_node_without_proofs_is_skipped(self) -> None:
-        def refuse(path: str, _: bytes | None) -> tuple[int, bytes] | None:
-            return (400, UNKNOWN_PARAMETER.encode()) if "/events" in path and "proof=true" in path else None
-
-        with proxy(self.url, refuse) as old:
-            [failure] = self.payments(f"--dir a --node {old}")
-            self.assertIn("needs an update", failure["error"]["message"])
-            self.assertEqual({one["verified"] for one in self.payments(f"--dir a --node {old} --unverified")}, {False})
-            self.assertEqual(self.payments(f"--dir a --node {old} --node {self.url}"), self.payments("--dir a"))
 
 
 class QuietAccount(Streams):

@@ -15,11 +15,6 @@ from test_values import echo
 from tintype import call, deploy
 
 PROOF_BYTES_MAX = 8000
-UNKNOWN_PARAMETER = json.dumps({"error": {"code": "bad_request", "message": "unknown field `proof`", "help": ""}})
-
-
-def as_release_0_1_7(path: str, _: bytes | None) -> tuple[int, bytes] | None:
-    return (400, UNKNOWN_PARAMETER.encode()) if "/transactions" in path and "proof=true" in path else None
 
 
 class Paths(Scene):
@@ -84,17 +79,18 @@ class Paths(Scene):
             with proxy(self.url, answer) as url:
                 self.assert_fails(f"query history of-alice --dir a --node {url}", 4, code)
 
-    def test_a_node_without_paths_is_skipped(self) -> None:
-        with proxy(self.url, as_release_0_1_7) as old:
+    def test_a_node_that_leaves_out_the_paths_is_skipped(self) -> None:
+        def without_proof(path: str, _: bytes | None) -> tuple[int, bytes] | None:
+            if "/transactions" not in path:
+                return None
+            return 200, json.dumps(fetch(self.url + path.replace("proof=true", "proof=false"))).encode()
+
+        with proxy(self.url, without_proof) as url:
             for line in (f"tx {self.called}", "history of-alice"):
-                error = self.program(f"query {line} --dir a --node {old}", 4)["error"]
-                self.assertEqual(error["code"], "unverified")
-                self.assertIn("needs an update", error["message"])
-                self.assert_has(self.program(f"query {line} --dir a --node {old} --unverified"), verified=False)
-                self.query(f"{line} --node {old} --node {self.url}", "a")
-            self.assert_fails(f"query history of-alice --before x --dir a --node {old}", 3, "bad_request")
-            called = self.program(f"program call echo echo --key a/key --dir a --node {old}")
-            self.assert_has(called, status="committed", verified=True)
+                self.assert_fails(f"query {line} --dir a --node {url}", 4, "unverified")
+                self.assert_has(self.program(f"query {line} --dir a --node {url} --unverified"), verified=False)
+                self.query(f"{line} --node {url} --node {self.url}", "a")
+        self.assert_fails("query history of-alice --before x --dir a", 3, "bad_request")
 
     def test_a_slow_clock_does_not_matter(self) -> None:
         slow = replace(self.program, env=dict(self.program.env))

@@ -49,12 +49,11 @@ class Network:
         for index, name in enumerate(self.names):
             self.init(old, name, index)
         payee, *clients = (old(f"keys add client{index} --dir clients") for index in range(1 + len(self.names)))
-        # 0.1.7 prints addresses only in hex.
-        options = [f"--account {one['name']}={one.get('address_text', one['address'])}=100000000" for one in clients]
+        options = [f"--account {one['name']}={one['address_text']}=100000000" for one in clients]
         if is_private:
             options += ["--private", *(f"--member {self.key(name).public_key_bech32}" for name in FOLLOWERS)]
         else:
-            options.append(old.open_option())
+            options.append("--open")
         old(f"genesis {' '.join(VALIDATORS)} {' '.join(options)} --snapshot-interval 50")
         token = new(f"token add clients --scope send --dir . {' '.join(f'--node {name}' for name in self.names)}")
         for name in self.names[len(VALIDATORS) :]:

@@ -25,7 +25,6 @@ BLOCK_SECONDS = 10
 # Keeps a client that asks again at once from taking the processor.
 PAUSE_SECONDS = 0.1
 NO_BLOCK = {"height": None, "block_hash": None, "state_root": None, "index": None, "elapsed_ms": None}
-UNKNOWN_PARAMETER = {"error": {"code": "bad_request", "message": "proof: unknown field `proof`", "help": ""}}
 
 type Reply = tuple[int, bytes]
 # Gets a payment and the true answer, and returns the mock's. `None` stands for `not_found`.
@@ -54,8 +53,6 @@ class Lie:
     passes_on: bool = True
     # If it serves a block's list, the outcomes in it agree with `by_id`.
     serves_blocks: bool = True
-    # Whether it lacks the proofs of transactions and the lookup by nonce, like release 0.1.7.
-    is_old: bool = False
     # Runs when a payment first arrives, before the node gets it.
     on_arrival: Callable[[Transaction], object] = id
 
@@ -122,12 +119,8 @@ class Liar:
         match url.path.split("/")[2:]:
             case ["transactions"] if body and "dry_run" not in query:
                 return self._submit(lie, body)
-            case ["transactions", _] if lie.is_old and "proof" in query:
-                return reply(UNKNOWN_PARAMETER, 400)
             case ["transactions", id] if id in self.payments:
                 return self._look_up(lie, self.payments[id], path)
-            case ["accounts", _, "nonces", _] if lie.is_old:
-                return reply(None)
             case ["accounts", account, "nonces", nonce]:
                 payments = reversed(list(self.payments.values()))
                 if payment := next((tx for tx in payments if (tx.sender, str(tx.nonce)) == (account, nonce)), None):

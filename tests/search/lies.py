@@ -129,11 +129,9 @@ ABOUT_THE_NONCE = {
 
 # A sender can still get the proof of its payment from such a node.
 WITH_A_PROOF = {f"{name}, but the nonce shows the payment": Lie(claim) for name, claim in ABOUT_THE_NONCE.items()}
-WITH_A_PROOF["it answers like 0.1.7"] = Lie(is_old=True)
 
 # The payment succeeds, and the node gives no valid proof of it.
 ABOUT_A_SUCCESS = {name: Lie(claim, nothing) for name, claim in ABOUT_THE_NONCE.items()} | {
-    "stale_nonce from 0.1.7": Lie(STALE, is_old=True),
     "stale_nonce, and a rival that no block has": Lie(STALE, invented_rival),
     "stale_nonce, and a rival in a forged block": Lie(STALE, rival_in_forged_block),
     "stale_nonce, and the payment under a false id": Lie(STALE, under_false_id),
@@ -152,7 +150,6 @@ ABOUT_A_FAILURE = {
     "called committed, also in its path": about_the_outcome(as_committed, with_outcome_to_match),
     "called committed without a path": about_the_outcome(as_committed, without_proof),
     "called committed in a forged block": about_the_outcome(as_committed, with_forged_header),
-    "called committed by 0.1.7": Lie(edited(as_committed), is_old=True),
 }
 
 # The node withholds the payment until it is released.

@@ -193,16 +193,20 @@ def loses_a_race(talk, to_an_equal_payment=False, **setting):
     talk.assert_paid(1 + to_an_equal_payment)
 
 
+def race_without_proof(talk):
+    return racing(talk, Lie(by_nonce=nothing), Transfer(talk.chain.faucet.address, 1))
+
+
 def loses_a_race_without_proof(talk):
-    talk.time_out(racing(talk, Lie(is_old=True), Transfer(talk.chain.faucet.address, 1)))
+    talk.time_out(race_without_proof(talk))
     talk.assert_paid(0)
     talk.stop_lying()
     talk.assert_decided(talk.pay())
     talk.assert_paid(1)
 
 
-def loses_a_race_at_an_old_node(talk):
-    finds_the_result(talk, racing(talk, Lie(is_old=True), Transfer(talk.chain.faucet.address, 1)), has_second_node=True)
+def gets_the_proof_of_a_race_elsewhere(talk):
+    finds_the_result(talk, race_without_proof(talk), has_second_node=True)
 
 
 def repeats_until_the_chain_resumes(talk):
@@ -353,11 +357,10 @@ CONVERSATIONS: dict[str, Callable[[Talk], None]] = {
     "a race": loses_a_race,
     "a race, without a root of trust": partial(loses_a_race, trusts=False),
     "a race against an equal payment": partial(loses_a_race, to_an_equal_payment=True),
-    "a race at 0.1.7": loses_a_race_without_proof,
-    "a race at 0.1.7, with a second node": loses_a_race_at_an_old_node,
+    "a race without proof": loses_a_race_without_proof,
+    "a race without proof, with a second node": gets_the_proof_of_a_race_elsewhere,
     "stale_nonce, and the payer's approval of an upgrade": is_not_fooled_by_an_approval,
     "a reference, and the record of another one": is_not_fooled_by_another_reference,
-    "a failure at 0.1.7": partial(finds_the_result, lie=Lie(is_old=True), **TOO_MUCH),
     **{
         f"{code} for a payment that is passed on {'at once' if passes_on else 'later'}": partial(
             repeats_a_refusal, code=code, passes_on=passes_on
@@ -372,7 +375,7 @@ CONVERSATIONS: dict[str, Callable[[Talk], None]] = {
     **rows(is_not_fooled, lies.ABOUT_A_SUCCESS, "stale_nonce, and a rival in a forged block", **NO_TRUST),
     **rows(is_not_fooled, lies.ABOUT_A_FAILURE, "called committed in a forged block", **TOO_MUCH, **NO_TRUST),
     **rows(finds_the_result, lies.ABOUT_A_SUCCESS, *lies.ABOUT_THE_NONCE, **SECOND),
-    **rows(finds_the_result, lies.ABOUT_A_SUCCESS, "stale_nonce from 0.1.7", "pending for ever", **SECOND),
+    **rows(finds_the_result, lies.ABOUT_A_SUCCESS, "pending for ever", **SECOND),
     **rows(finds_the_result, lies.ABOUT_A_SUCCESS, "called failed", "a missing path", "a false path", **SECOND),
     **rows(finds_the_result, lies.ABOUT_A_WITHHELD_ONE, **SECOND),
     **rows(finds_the_result, lies.ABOUT_A_FAILURE, "called committed in a forged block", **TOO_MUCH, **SECOND),

@@ -89,7 +89,7 @@ class Curl(Scene):
                 self.assert_has(answer, code="reference_used", **facts)
                 self.assertIn("`first`", answer["help"])
             self.assert_has(self.post([retry])[0], code="reference_used", **facts)
-            # The clients of release 0.1.7 compare this `code` with the block.
+            # Without `wait`, `code` is the outcome in the block.
             facts |= {"id": retry["id"], "status": "failed", "code": "already_approved"}
             self.assert_has(self.post(retry, ""), **facts)
             lookup, by_nonce = f"transactions/{retry['id']}", f"accounts/{account['address']}/nonces/{account['nonce']}"

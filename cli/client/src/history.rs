@@ -40,7 +40,7 @@ pub(crate) fn get_checked_page(
     subject: &Key,
     path: &str,
 ) -> Result<(History, bool)> {
-    let get = || with_proof(checker, path, |path| client.get(path));
+    let get = || client.get(&with_proof(path));
     let mut page: History = match get() {
         // A node can prune a block while it makes the page. Its next page leaves that block out.
         Err(error) if error.code == "pruned" => get(),

@@ -33,13 +33,7 @@ impl ProofChecker<'_> {
 
 /// Whether the answer describes the transaction `id`, with this place and outcome. No proof covers
 /// the elapsed time, the message and the facts.
-pub(crate) fn is_at(
-    answer: &TransactionAnswer,
-    id: TxId,
-    header: &Header,
-    index: u32,
-    outcome: Code,
-) -> bool {
+fn is_at(answer: &TransactionAnswer, id: TxId, header: &Header, index: u32, outcome: Code) -> bool {
     let TransactionAnswer {
         id: claimed_id,
         status,

@@ -1,9 +1,7 @@
 //! Reads programs, their receipts and the answers to queries.
 
 use crate::{Client, Error, ErrorKind, ProofChecker, Result, get_entries, get_transaction, paths};
-use api_types::{
-    Block, ChainParameters, ProgramError, QueryResult, Receipt, Record, TransactionAnswer,
-};
+use api_types::{ChainParameters, ProgramError, QueryResult, Receipt, Record};
 use ledger::{
     hash::{Address, TxId},
     meaning::Reason,
@@ -27,12 +25,7 @@ pub fn get_receipt(
     client: &Client,
     id: &TxId,
 ) -> Result<Option<(Receipt, bool)>> {
-    let found = match get_transaction(checker, client, &id.to_string()) {
-        Err(error) if error.code == "unverified" => {
-            return receipt_by_block(checker, client, id).ok_or(error).map(Some);
-        }
-        found => found?,
-    };
+    let found = get_transaction(checker, client, &id.to_string())?;
     let answer = found.answer;
     if answer.height.is_some() && answer.content.is_none() && answer.facts.receipt.is_none() {
         checker.report_unproven("it has neither the transaction nor a receipt")?;
@@ -41,28 +34,6 @@ pub fn get_receipt(
         .facts
         .receipt
         .map(|receipt| (receipt, found.verified)))
-}
-
-/// A node of release 0.1.7 has no paths, but a call that it has committed must not look failed.
-fn receipt_by_block(
-    checker: &ProofChecker<'_>,
-    client: &Client,
-    id: &TxId,
-) -> Option<(Receipt, bool)> {
-    let get = |id: &TxId| client.get::<TransactionAnswer>(&paths::transaction(id));
-    let answer = get(id).ok()?;
-    let name = answer.height?.to_string();
-    let block: Block = client.get(&paths::block(&name)).ok()?;
-    let verified = checker.verify_block(&block, &name).ok()?;
-    let page = get(&answer.facts.receipt?.page?)
-        .ok()?
-        .content
-        .as_ref()?
-        .signed()?;
-    let page_id = Some(page.id()).filter(|id| block.transactions.contains(id))?;
-    let mut receipts = page.transaction.receipts()?.into_iter();
-    let receipt = receipts.find(|one| block.transactions.get(one.index as usize) == Some(id))?;
-    Some((Receipt::new(*id, &receipt, Some(page_id)), verified))
 }
 
 /// Requests the owner and the hash of a program's code, and returns whether they are proven.

@@ -7,7 +7,6 @@ use api_types::{
 use ledger::{block::Header, hash::TxId};
 
 pub(crate) const NO_RECEIPT: &str = "a transaction with programs has no proof of its receipt";
-const NEEDS_UPDATE: &str = "the node needs an update to release 0.2.0 to prove transactions";
 
 /// A transaction as a node knows it, and what is proven about it.
 #[derive(Clone, Debug)]
@@ -27,15 +26,14 @@ pub struct FoundTransaction {
 ///
 /// # Errors
 /// [`ErrorKind::NotVerified`](crate::ErrorKind::NotVerified) if the answer contradicts its proof, or
-/// has none, like that of a node of release 0.1.7. `behind` in place of `not_found` if the node is not current.
+/// has none. `behind` in place of `not_found` if the node is not current.
 pub fn get_transaction(
     checker: &ProofChecker<'_>,
     client: &Client,
     digits: &str,
 ) -> Result<FoundTransaction> {
-    let path = paths::transaction(&digits);
-    let mut answer: TransactionAnswer =
-        checker.find(|| with_proof(checker, &path, |path| client.get(path)))?;
+    let path = with_proof(&paths::transaction(&digits));
+    let mut answer: TransactionAnswer = checker.find(|| client.get(&path))?;
     let proof = answer.proof.take().map(|proof| *proof);
     let Some(id) = answer.id.filter(|id| id.to_string().starts_with(digits)) else {
         return Err(checker.invalid_answer("it is for another transaction than requested"));
@@ -93,20 +91,8 @@ pub(crate) fn receipt_of(
     Ok(receipt)
 }
 
-/// Requests `path` with `proof=true`. If the node refuses only that parameter, it needs an update,
-/// and its plain answer is returned only if unverified answers are accepted.
-pub(crate) fn with_proof<T>(
-    checker: &ProofChecker<'_>,
-    path: &str,
-    get: impl Fn(&str) -> Result<T>,
-) -> Result<T> {
+/// Adds `proof=true` to the query of a path.
+pub(crate) fn with_proof(path: &str) -> String {
     let separator = if path.contains('?') { '&' } else { '?' };
-    match get(&format!("{path}{separator}proof=true")) {
-        Err(error) if error.code == "bad_request" => {
-            let plain = get(path)?;
-            checker.report_unproven(NEEDS_UPDATE)?;
-            Ok(plain)
-        }
-        answer => answer,
-    }
+    format!("{path}{separator}proof=true")
 }

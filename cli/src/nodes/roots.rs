@@ -11,10 +11,7 @@ use super::{
     status::NetworkStatus,
 };
 use crate::failure::{Failure, Result};
-use client::{
-    Client,
-    api::{ProblemKind, RemedyKind},
-};
+use client::{Client, api::ProblemKind};
 use ledger::{
     hash::{Address, StateRoot},
     units::Height,
@@ -263,12 +260,8 @@ fn report(comparison: &RootComparison, is_height_given: bool) -> Result<Roots> {
 fn reported_dispute(judged: &JudgedNode) -> Option<String> {
     let (name, status) = (&judged.node.name, &judged.node.answer.as_ref().ok()?.status);
     let mut problems = status.problem_details.iter();
-    let problem = problems.find(|problem| problem.kind == ProblemKind::RootDiffers);
-    // Release 0.1.7 names only the remedy.
-    let text = problem.map_or("a validator has signed another state root", |one| {
-        &one.message
-    });
-    (status.advises(RemedyKind::FindDiverged)).then(|| format!("{name} reports that {text}"))
+    let problem = problems.find(|problem| problem.kind == ProblemKind::RootDiffers)?;
+    Some(format!("{name} reports that {problem}"))
 }
 
 fn node_root(judged: &JudgedNode, height: Height) -> Option<NodeRoot> {

@@ -228,15 +228,15 @@ fn a_pruned_height_is_compared_without_its_certificate() {
 }
 
 #[test]
-fn an_old_node_can_only_report_that_a_hidden_validator_differs() {
+fn a_node_can_report_that_a_hidden_validator_differs() {
     let world = World::new();
-    let url = named(&world.chain, "old", |target, (_, answer)| {
+    let url = named(&world.chain, "api", |target, (_, answer)| {
         if target == "/v1/status" {
-            answer["problems"] = json!(["in any words"]);
-            answer["remedies"] = json!([{"kind": "find_diverged", "action": ""}]);
+            answer["problem_details"] =
+                json!([{"kind": "root_differs", "message": "in any words"}]);
         }
     });
-    world.program().ok(&format!("remote add old {url}"));
+    world.program().ok(&format!("remote add api {url}"));
     world.program().fails("verify roots", 4, "roots_differ");
 }
 

@@ -34,7 +34,7 @@ pub enum ProblemKind {
     JobFailing,
     /// A file or a setting of the node's folder, or something that its host lacks.
     Folder,
-    /// One of another release.
+    /// A kind of a later release.
     #[serde(other)]
     Unknown,
 }

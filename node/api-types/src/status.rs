@@ -1,8 +1,8 @@
 //! The JSON document in which a node reports on itself.
 
 use super::{
-    Absence, Backfill, Origin, Problem, ProblemKind, Remedy, RemedyKind, SignerStatus, Snapshot,
-    SyncProgress, TestnetFault,
+    Absence, Backfill, Origin, Problem, Remedy, RemedyKind, SignerStatus, Snapshot, SyncProgress,
+    TestnetFault,
 };
 use ledger::{
     hash::{BlockHash, ChainId, StateRoot},
@@ -74,8 +74,7 @@ pub struct Status {
     /// votes do not arrive, or its key is used on two machines. Empty if all is well.
     #[serde(default)]
     pub problems: Vec<String>,
-    /// The same problems in the same order, each with its kind. Release 0.1.7 does not send them.
-    #[serde(default)]
+    /// The same problems in the same order, each with its kind.
     pub problem_details: Vec<Problem>,
     /// Whether this validator's votes reach the others; null on other nodes, and before there are certificates to check.
     #[serde(default)]
@@ -112,29 +111,6 @@ pub struct Status {
 impl Status {
     pub fn advises(&self, kind: RemedyKind) -> bool {
         self.remedies.iter().any(|remedy| remedy.kind == kind)
-    }
-
-    /// The problems with their kinds. Release 0.1.7 sends none, but a problem of the node itself
-    /// always has a remedy. So if all remedies are for other validators, all problems are reports
-    /// about them. The explorer has the same rule.
-    pub fn typed_problems(&self) -> Vec<Problem> {
-        use RemedyKind::{FindDiverged, StartValidators, UpdateProgram};
-        if !self.problem_details.is_empty() {
-            return self.problem_details.clone();
-        }
-        let only_reports = self.stands_still_seconds.is_none()
-            && (self.remedies.iter()).all(|one| matches!(one.kind, FindDiverged | StartValidators));
-        let misses_votes = self.absence.absent_validators.iter().flatten().count() > 0;
-        let kind = if self.advises(UpdateProgram) {
-            ProblemKind::NeedsUpgrade
-        } else if only_reports && self.advises(FindDiverged) {
-            ProblemKind::RootDiffers
-        } else if only_reports && self.advises(StartValidators) && misses_votes {
-            ProblemKind::ValidatorAbsent
-        } else {
-            ProblemKind::Unknown
-        };
-        Vec::from_iter(self.problems.iter().map(|text| Problem::new(kind, text)))
     }
 
     /// The key that identifies the node. The nodes of one signer share only the validator's.

@@ -67,7 +67,6 @@ pub(super) fn state_proof_with(
     let mut state_proof = StateProof {
         height,
         state_root,
-        // Clients of release 0.1.7 require this field, and copy it into the proofs that they save.
         verified: has_certificate && proof.is_some(),
         certified: proof.is_none().then_some(has_certificate),
         proof: None,

@@ -127,7 +127,7 @@ pub(super) async fn submit(
             if is_single && let Ok(sent) = sent {
                 add_details(&api, &client, sent, answer).await;
             }
-            // Without `wait`, the senders of release 0.1.7 expect the block's code here.
+            // Only with `wait` does `code` equal `failure`: see docs/reference/http-api.md.
             answer.code = answer.facts.failure.clone().or(answer.code.take());
             answer.elapsed_ms = Some(transactions::elapsed_ms(started));
         }

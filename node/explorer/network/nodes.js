@@ -63,22 +63,6 @@ export const hasShutOut = ({ isSeen, barrier }) => isSeen && barrier === 'refuse
 /** Whether a node has seen no new block for some seconds. @type {(status: any) => boolean} */
 const isStanding = (status) => (status?.stands_still_seconds ?? null) !== null;
 
-/**
- * Release 0.1.7 sends no kinds, but its remedies show what its problems are about. `typed_problems`
- * in node/api-types/src/problems.rs has the same rule.
- * @type {(status: any) => Problem[]}
- */
-function problemsOf(status) {
-  if (status.problem_details) return status.problem_details;
-  const advised = (status.remedies ?? []).map(({ kind }) => kind);
-  const onlyReports = !isStanding(status) && advised.every((kind) => ['find_diverged', 'start_validators'].includes(kind));
-  let kind = 'unknown';
-  if (advised.includes('update_program')) kind = 'needs_upgrade';
-  else if (onlyReports && advised.includes('find_diverged')) kind = 'root_differs';
-  else if (onlyReports && advised.includes('start_validators') && status.absent_validators?.length) kind = 'validator_absent';
-  return status.problems.map((message) => ({ kind, message }));
-}
-
 /** Whether the chain continues without a node. @type {(endpoint: Endpoint, all: Endpoint[]) => boolean} */
 export const isLeftBehind = ({ status, behind }, all) =>
   behind > 1 && all.some((other) => other.status.block_time > status.block_time + LAG_MAX_MS);
@@ -107,7 +91,8 @@ export function describeNodes(network, absent, blocksPerSecond, now) {
     const isVoting = validator && absent ? !absence : null;
     const trouble = endpoint && troubleOf(endpoint, isVoting, blocksPerSecond, now);
     const answers = Boolean(status) && endpoint?.failed === null;
-    const problems = answers ? problemsOf(status) : [];
+    /** @type {Problem[]} */
+    const problems = answers ? status.problem_details : [];
     const rest = answers && !validator ? 'follows' : answers || endpoint?.isConnected ? 'running' : 'unknown';
     return {
       index,

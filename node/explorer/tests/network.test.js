@@ -46,6 +46,7 @@ const statusOf = (/** @type {string} */ name, changes = {}) => ({
   mempool: 0,
   peers: 3,
   problems: [],
+  problem_details: [],
   ...figure(4),
   ...changes,
 });
@@ -272,7 +273,7 @@ test('nobody proposes while no block comes', () => {
 
 test('a chain without blocks stands still, and the nodes say why', () => {
   const network = testnet(4);
-  network.answered(urlOf('node0'), statusOf('node0', { problems: ['the disk is full'] }), START + 20_000);
+  network.answered(urlOf('node0'), statusOf('node0', reporting([{ kind: 'folder', message: 'the disk is full' }], [])), START + 20_000);
   assert.equal(sentence(network, 20_000), 'The chain is stalled. The disk is full.');
 });
 
@@ -353,10 +354,10 @@ test('a state root that is not that of the block is found', () => {
   assert.match(nodesPage(network), /node3×differs at 20 · \w+ · its API, 5 s oldnode2unknown · no state root yetnode0agrees at 20/);
 });
 
-/** The fields of a status for problems and remedies. Release 0.1.7 has no `problem_details`. */
-const reporting = (/** @type {any[]} */ details, /** @type {string[]} */ remedies, hasKinds = true) => ({
+/** The fields of a status for problems and remedies. */
+const reporting = (/** @type {any[]} */ details, /** @type {string[]} */ remedies) => ({
   problems: details.map(({ message }) => message),
-  problem_details: hasKinds ? details : undefined,
+  problem_details: details,
   remedies: remedies.map((kind) => ({ kind, action: kind === 'find_diverged' ? 'Leave this node running' : 'Act' })),
 });
 
@@ -367,14 +368,14 @@ test('the verdicts are those of the command line', () => {
 });
 
 test('a diverged validator or follower is named, and the nodes that report it look healthy', () => {
-  for (const [name, validator] of [['node2', 'a2'], ['node2', ''], ['node4', '']]) {
+  for (const [name, validator] of [['node2', 'a2'], ['node4', '']]) {
     const network = testnet(4);
     network.add([listed('node4')]);
     const problems = [
       { kind: 'root_differs', validator, message: `validator ${name} has signed another state root at height 9` },
       { kind: 'validator_absent', validator, message: `validator ${name} is absent since height 9` },
     ];
-    says(network, 'node0', { ...reporting(problems, ['find_diverged', 'start_validators'], Boolean(validator)), disputed: 9 });
+    says(network, 'node0', { ...reporting(problems, ['find_diverged', 'start_validators']), disputed: 9 });
     says(network, name, { height: 8, alarm: 'diverged', disputed: 9, sync: { mode: 'blocks', height: 10, peers: 3, bytes_per_second: 0 } });
     assert.equal(firstLine(network), `${name} has diverged at block 9. The chain is running.`);
     assert.doesNotMatch(textOf(firstPage(network)) + nodesPage(network), /catching up|has signed|absent since|Leave this|All nodes agree/);
@@ -427,7 +428,7 @@ test('both halves of a split are alive, also outside a testnet', () => {
 
 test("a node's problem is below the first line, and has no raw backticks", () => {
   const network = testnet(4);
-  says(network, 'node1', { problems: ['a block is damaged: run `tintype doctor`'] });
+  says(network, 'node1', reporting([{ kind: 'folder', message: 'a block is damaged: run `tintype doctor`' }], []));
   assert.equal(firstLine(network), FINE);
   for (const page of [textOf(firstPage(network)), nodesPage(network)]) assert.match(page, /run tintype doctor\./);
 });
@@ -439,19 +440,11 @@ test('among 50 nodes, the first page names the odd one first', () => {
 });
 
 test('a node that lacks the rules of the chain needs a newer binary', () => {
-  for (const hasKinds of [true, false]) {
-    const network = testnet(4);
-    const fields = reporting([{ kind: 'needs_upgrade', message: 'in any words' }], ['update_program'], hasKinds);
-    network.answered(urlOf('node2'), statusOf('node2', { ready: false, ...fields }), START);
-    says(network, 'node0', figure(4, 2));
-    assert.equal(sentence(network, 100), 'The chain is running. node2 needs a newer binary, and any further failure would stall it.');
-  }
-});
-
-test('a node of 0.1.7 that only misses a validator has no problem of its own', () => {
   const network = testnet(4);
-  says(network, 'node0', { ...figure(4, 3), ...reporting([{ message: 'in any words' }], ['start_validators'], false) });
-  assert.equal(sentence(network, 100), 'The chain is running. node3 does not vote, and any further failure would stall it.');
+  const fields = reporting([{ kind: 'needs_upgrade', message: 'in any words' }], ['update_program']);
+  network.answered(urlOf('node2'), statusOf('node2', { ready: false, ...fields }), START);
+  says(network, 'node0', figure(4, 2));
+  assert.equal(sentence(network, 100), 'The chain is running. node2 needs a newer binary, and any further failure would stall it.');
 });
 
 test('the first line has a problem that does not stop the chain', () => {
@@ -473,7 +466,7 @@ test('the first line has the notice of a saturated link', () => {
 test('before the first block, the first line says what the nodes wait for', () => {
   const network = new Network();
   network.add([listed('node0')]);
-  network.answered(urlOf('node0'), statusOf('node0', { height: 0, ready: false, problems: ['waiting for the genesis time'] }), START);
+  network.answered(urlOf('node0'), statusOf('node0', { height: 0, ready: false, ...reporting([{ kind: 'before_genesis', message: 'waiting for the genesis time' }], []) }), START);
   assert.equal(sentence(network, 100), 'The chain has no block yet. Waiting for the genesis time.');
 });
 

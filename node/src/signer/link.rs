@@ -52,8 +52,6 @@ pub struct SignerLink {
     state: Mutex<SignerState>,
     /// Whether the signer has answered a request for a vote since this node started.
     has_seen_vote: AtomicBool,
-    /// Whether the signer has signed a vote on this connection.
-    has_signed_vote: AtomicBool,
 }
 
 impl SignerLink {
@@ -65,7 +63,6 @@ impl SignerLink {
             stream: Mutex::new(None),
             state: Mutex::new(SignerState::Unreachable("not asked yet".into())),
             has_seen_vote: AtomicBool::new(false),
-            has_signed_vote: AtomicBool::new(false),
         }
     }
 
@@ -88,16 +85,13 @@ impl SignerLink {
         let SignerState::Active { floor } = self.state() else {
             return false;
         };
-        // A signer of release 0.1.7 also reports this floor if its guard is as old as the chain.
-        let is_new = floor == Height::GENESIS && !self.has_signed_vote.load(Ordering::Relaxed);
-        is_new || height < floor
+        floor == Height::GENESIS || height < floor
     }
 
     /// Says which height the node decides next, and connects if it must. An active node gets its
     /// certificate, which is not verified yet.
     pub fn heartbeat(&self, next: Height) -> Option<NodeCertificate> {
         if lock(&self.stream).is_none() {
-            self.has_signed_vote.store(false, Ordering::Relaxed);
             match self.connect() {
                 Ok(stream) => *lock(&self.stream) = Some(stream),
                 Err(error) => return self.fail(&error),
@@ -191,7 +185,6 @@ impl RemoteSigner for SignerLink {
         let Answer::Signed(Some((signed, signature))) = answer else {
             return None;
         };
-        self.has_signed_vote.fetch_or(is_vote, Ordering::Relaxed);
         let fits = match (asked, &signed) {
             (Signable::Vote { vote: asked, .. }, Signable::Vote { vote, .. }) => {
                 let block = asked.block;

@@ -66,7 +66,7 @@ impl Bulk<'_> {
             let others = self.payer.nodes.all().to_vec();
             get_joined_history((&checker, node), others, subject, before, PAGE_TRANSACTIONS)
         };
-        // The rows are done, so a node without proofs for histories is not worth a wait.
+        // The rows are done, so a node that cannot answer now is not worth a wait.
         let found = first_valid_answer(self.payer.nodes.in_order(), ask);
         Ok(found?.page.transactions)
     }

@@ -123,7 +123,7 @@ impl Follower {
         };
         let query = self.selection.query(self.next);
         let events = if checker.has_trust() {
-            with_proof(&checker, &query, |query| node.open_events(query))?
+            node.open_events(&with_proof(&query))?
         } else {
             checker.report_unproven("there is no genesis to check it against")?;
             node.open_events(&query)?

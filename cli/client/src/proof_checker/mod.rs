@@ -510,7 +510,7 @@ impl<'a> ProofChecker<'a> {
     }
 
     /// The error for an answer that may be correct, but is not proven.
-    fn unverified_answer(&self, why: &str) -> Error {
+    pub(crate) fn unverified_answer(&self, why: &str) -> Error {
         let message = format!("cannot verify {}: {why}", self.answer());
         let help = match self.client {
             Some(_) if !self.has_trust() => {

@@ -2,17 +2,16 @@
 //!
 //! | conclusion | proof |
 //! |---|---|
-//! | it is in a block, with this outcome | its path, or the block's list, under a certified header |
+//! | it is in a block, with this outcome | its path under a certified header |
 //! | another transaction has used its nonce | the bytes of that transaction, and their path |
 //! | it has expired | the account's unused nonce, in a state from its last valid height on |
 //!
 //! Headers are verified from the genesis of the chain that the transaction is signed for.
 
 use super::nodes::SenderNodes;
-use crate::{Client, ProofChecker, Result, inclusion::is_at, paths, proven_receipt};
-use api_types::{Account, Block, TransactionAnswer, TransactionStatusKind};
+use crate::{Client, Result, paths, proven_receipt, transaction::with_proof};
+use api_types::{Account, TransactionAnswer, TransactionStatusKind};
 use ledger::{
-    block::Header,
     hash::TxId,
     transaction::SignedTransaction,
     units::{Height, Nonce},
@@ -49,12 +48,7 @@ impl<'a> Evidence<'a> {
         slack: Duration,
     ) -> Result<TransactionAnswer> {
         let path = format!("{}?wait={seconds}", paths::transaction(&self.id));
-        let limit = Duration::from_secs(seconds) + slack;
-        match node.get_within(&format!("{path}&proof=true"), limit) {
-            // The node has no paths, so its block's list will have to do.
-            Err(error) if error.code == "bad_request" => node.get_within(&path, limit),
-            answer => answer,
-        }
+        node.get_within(&with_proof(&path), Duration::from_secs(seconds) + slack)
     }
 
     /// Verifies a node's claim that the transaction is in a block.
@@ -68,42 +62,19 @@ impl<'a> Evidence<'a> {
             answer = self.look_up(node, 0, WAIT_SLACK)?;
         }
         let checker = self.nodes.checker(node)?;
-        let header = match answer.proof.take() {
-            Some(proof) => {
-                checker.verify_transaction(self.id, &answer, &proof)?;
-                let receipt = proven_receipt(self.id, &proof.inclusion, &proof.header);
-                answer.facts.receipt = receipt.filter(|receipt| receipt.error.is_some());
-                proof.header
-            }
-            None => self.in_list(&checker, node, &answer)?,
+        let Some(proof) = answer.proof.take() else {
+            return Err(checker.unverified_answer("it has no proof"));
         };
+        checker.verify_transaction(self.id, &answer, &proof)?;
+        let header = proof.header;
+        let receipt = proven_receipt(self.id, &proof.inclusion, &header);
+        answer.facts.receipt = receipt.filter(|receipt| receipt.error.is_some());
         if header.chain != self.signed.transaction.chain {
             return Err(checker.invalid_answer("its block is of another chain"));
         }
         self.nodes.remember(&header);
         (answer.verified, answer.facts.last_valid) = (Some(self.nodes.trust.is_given()), None);
         Ok(answer)
-    }
-
-    /// Verifies the answer with the list of its block's transactions, and returns the header.
-    fn in_list(
-        &self,
-        checker: &ProofChecker<'_>,
-        node: &Client,
-        answer: &TransactionAnswer,
-    ) -> Result<Header> {
-        let mismatch = || checker.invalid_answer("it does not match its block");
-        let (height, index) = answer.height.zip(answer.index).ok_or_else(mismatch)?;
-        let block: Block = node.get(&paths::block(&height))?;
-        checker.verify_block(&block, &height.to_string())?;
-        let outcome = block.outcomes.iter().flatten().nth(index as usize);
-        let outcome = *outcome.ok_or_else(mismatch)?;
-        if block.transactions.get(index as usize) != Some(&self.id)
-            || !is_at(answer, self.id, &block.header, index, outcome)
-        {
-            return Err(mismatch());
-        }
-        Ok(block.header)
     }
 
     /// What this node can prove. `None` if it is nothing, whatever the reason.

@@ -61,7 +61,7 @@ fn status(height: u64, block: u8, time: u64) -> Value {
         "name": "n", "version": "0", "public_key": hash(0), "chain_id": hash(1), "chain_name": "c",
         "validator": true, "voting": true, "ready": true, "height": height,
         "block_hash": hash(block), "block_time": time, "last_block_transactions": 0, "peers": 0,
-        "p2p": [], "mempool": 0,
+        "p2p": [], "mempool": 0, "problem_details": [],
     })
 }
 

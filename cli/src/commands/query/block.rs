@@ -1,6 +1,6 @@
 //! `tintype query block`: a committed block, verified with its certified header.
 
-use super::{Query, incomplete};
+use super::Query;
 use crate::{
     failure::{Failure, Result},
     nodes::proofs::verification_text,
@@ -74,25 +74,15 @@ pub(super) fn show_block(query: &Query<'_>, name: &str) -> Result {
     Ok(())
 }
 
-/// Falls back to the ids if the details do not arrive. Nodes up to release 0.1.7 send them in one
-/// answer, however large it is.
+/// Requests the details in pages if they are too large for one answer.
 fn get_detailed_block(query: &Query<'_>, name: &str) -> Result<api::Block> {
-    let client = query.client;
-    let error = match client.get(&(paths::block(&name) + "?details=true")) {
-        Ok(whole) => return Ok(whole),
-        Err(error) if error.code == "behind" => return Err(error.into()),
-        Err(error) => error,
-    };
-    let block = client.get(&paths::block(&name))?;
-    if error.code == "too_large" {
-        return add_details_in_pages(query, block);
+    let path = paths::block(&name);
+    match query.client.get(&format!("{path}?details=true")) {
+        Err(error) if error.code == "too_large" => {
+            add_details_in_pages(query, query.client.get(&path)?)
+        }
+        whole => Ok(whole?),
     }
-    let message = format!("only the ids of the transactions are available (--json): {error}");
-    if query.args.needs_whole_list(query.context) {
-        return Err(incomplete(message, "try again, or ask another --node"));
-    }
-    query.context.out.note(&format!("warning: {message}"));
-    Ok(block)
 }
 
 fn add_details_in_pages(query: &Query<'_>, mut block: api::Block) -> Result<api::Block> {

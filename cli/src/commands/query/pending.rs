@@ -132,12 +132,10 @@ impl Mempool {
                 || pages == PAGES_MAX
                 || digits > DIGITS_MAX
             {
-                // Nodes up to release 0.1.7 have no pages.
-                let lacks_pages = pages == 1 && page.total > wanted as u64;
                 return Ok(Self {
                     name: without_passwords(node.name()),
                     total: Some(page.total),
-                    cut: page.next.is_some() || lacks_pages,
+                    cut: page.next.is_some(),
                     error: None,
                     ids,
                 });

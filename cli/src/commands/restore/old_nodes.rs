@@ -14,8 +14,12 @@ use crate::{
     output::table::visible,
     testnet::DEFAULT_DIR,
 };
-use client::{BAD_CERTIFICATE_CODE, Client, api::Status, paths};
-use ledger::{hash::ChainId, units::Power};
+use client::{BAD_CERTIFICATE_CODE, Client, paths};
+use ledger::{
+    hash::ChainId,
+    keys::PublicKey,
+    units::{Height, Power},
+};
 use node::config::{NodeDir, wait_for_ending_processes};
 use recovery::{restore::replay::Recovery, trust::read_genesis};
 use std::{
@@ -129,13 +133,23 @@ fn remote_nodes(folders: &BTreeSet<PathBuf>) -> Vec<Client> {
     remote.flat_map(|node| node.client()).collect()
 }
 
+/// What the guard reads of `/v1/status`. A restore takes the data of every release, so the guard must
+/// not overlook a node whose other fields differ.
+#[derive(serde::Deserialize)]
+struct RunningNode {
+    chain_id: ChainId,
+    public_key: PublicKey,
+    height: Height,
+    stands_still_seconds: Option<u64>,
+}
+
 /// Fails if the nodes that answer have a quorum, or if one of them gets a new block.
 fn refuse_live_remotes(nodes: &[Client], old: &Recovery) -> Result {
     let ask = |node: &Client| {
-        let answer: Status = node.get_within(paths::STATUS, REMOTE_TIMEOUT).ok()?;
+        let answer: RunningNode = node.get_within(paths::STATUS, REMOTE_TIMEOUT).ok()?;
         (answer.chain_id == old.last.chain_id).then_some(answer)
     };
-    let gets_block = |node: &Client, first: &Status| {
+    let gets_block = |node: &Client, first: &RunningNode| {
         let deadline = Instant::now() + WATCH_TIMEOUT;
         while let Some(status) = ask(node) {
             if status.height > first.height {

@@ -247,9 +247,10 @@ mod tests {
         let other_chain = || code(Exit::Disagreement, "other_chain");
         let differ = || code(Exit::Disagreement, "roots_differ");
         let other = "ab".repeat(32);
+        let problem = json!({"kind": "folder", "message": "disk"});
         for (fields, expected) in [
             (json!({}), [None, None]),
-            (json!({"problems": ["disk"]}), [unhealthy(), None]),
+            (json!({"problem_details": [problem]}), [unhealthy(), None]),
             (json!({"stands_still_seconds": 30}), [unhealthy(), None]),
             (json!({"clock": 1}), [unhealthy(), None]),
             (json!({"disputed": 5}), [None, None]),

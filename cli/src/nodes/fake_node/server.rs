@@ -37,5 +37,6 @@ pub fn status(name: &str, height: u64, ready: bool, spaces: &[&str]) -> Value {
         "block_time": null, "state_root": hash, "last_block_transactions": 0,
         "earliest_block": null, "peers": 0, "p2p": [], "mempool": 0, "snapshot": null,
         "sync": null, "alarm": null, "stands_still_seconds": null, "spaces": spaces,
+        "problem_details": [],
     })
 }

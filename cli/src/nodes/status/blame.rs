@@ -108,7 +108,6 @@ impl Culprits {
         }
     }
 
-    /// A problem of release 0.1.7 names no validator, and may be about any that the node misses.
     fn explain(&self, node: &NodeStatus, problem: &Problem, lacks_sentry: bool) -> bool {
         match (problem.kind, &problem.validator) {
             // A diverged node has halted, so its view of the others is outdated.
@@ -116,9 +115,7 @@ impl Culprits {
                 true
             }
             (ProblemKind::ValidatorAbsent, Some(validator)) => self.explained.contains(validator),
-            (ProblemKind::ValidatorAbsent, None) => node.misses().is_subset(&self.explained),
             (ProblemKind::RootDiffers, Some(validator)) => self.differing.contains(validator),
-            (ProblemKind::RootDiffers, None) => self.has_difference,
             (ProblemKind::Stalled, _) => self.is_partitioned,
             (ProblemKind::CannotFollow, _) => {
                 lacks_sentry || self.is_partitioned && is_cut_off(node)

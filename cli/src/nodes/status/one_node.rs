@@ -347,7 +347,7 @@ impl NodeStatus {
             has_launcher: matches!(place, NodePlace::Testnet(..)),
             node: match (&self.answer, self.state) {
                 (Some(AnsweringNode { status, .. }), _) => NodeFacts::Answered(AnswerFacts {
-                    problems: status.typed_problems(),
+                    problems: status.problem_details.clone(),
                     remedies: status.remedies.clone(),
                     wrong_clock: self.wrong_clock.clone(),
                     has_diverged: status.alarm.is_some() || self.verdict.has_diverged(),

@@ -3,13 +3,11 @@
 use super::*;
 use crate::nodes::{
     agreement::{ComparedRoot, RootReference, RootSource, RootVerdict},
-    fake_node,
     remedies::NodePlace,
 };
 use client::api::{
     AbsentValidator, FaultTolerance, Problem, ProblemKind,
     RemedyKind::{self, *},
-    Status,
 };
 use ledger::{
     keys::{PublicKey, SecretKey},
@@ -218,31 +216,6 @@ fn a_stopped_sentry_explains_its_validator() {
         (own_problems(&status), figure(&status.absence)),
         (0, Some((1, 0, 0)))
     );
-}
-
-#[test]
-fn a_node_without_kinds_is_judged_by_its_remedies() {
-    let table: [(Change, &[RemedyKind], usize, usize); 3] = [
-        (stop, &[StartValidators], 0, 1),
-        (diverge, &[FindDiverged, StartValidators], 0, 1),
-        (stop, &[FreeSpace, StartValidators], 1, 2),
-    ];
-    for (fail, advised, problems, remedies) in table {
-        let mut old: Status =
-            serde_json::from_value(fake_node::status("old", 7, true, &[])).unwrap();
-        old.problems = vec!["in any words".into()];
-        old.remedies = advised.iter().map(|kind| (*kind).into()).collect();
-        old.absence = absence(&[3]);
-        let mut status = network(&[3]);
-        status.nodes[0].problems = old.typed_problems();
-        advise(&mut status.nodes[0], advised);
-        fail(&mut status.nodes[3]);
-        let status = concluded(status);
-        assert_eq!(
-            (own_problems(&status), status.remedies.len()),
-            (problems, remedies)
-        );
-    }
 }
 
 #[test]

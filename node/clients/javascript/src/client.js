@@ -13,7 +13,6 @@ import { toHex } from './hex.js';
 import { despitePruning, joinPages, withoutGaps } from './history.js';
 import { query, request } from './http.js';
 import { readIdentity } from './identity.js';
-import { withPaths } from './inclusion.js';
 import { followPayments } from './incoming.js';
 import { asRequest, checkOptions, flag, hasAll, isMapped } from './input.js';
 import { rangeQuery, readRange } from './key-range.js';
@@ -340,8 +339,8 @@ export class Client {
     // What is before the trusted block cannot be verified.
     const start = (verify ? (await this.#reads.verifying()?.start())?.header.height : undefined) ?? Infinity;
     const readFrom = despitePruning(async (node, position, signal) => {
-      const ask = (/** @type {true | null} */ proof) => read(node, { before: position, limit, past: past || null, failed: failed || null, proof }, signal);
-      return checkedHistory(this.#reads.checked(node, Infinity), await (start === Infinity ? ask(null) : withPaths(ask)), { ...subject, failed }, start);
+      const asked = { before: position, limit, past: past || null, failed: failed || null, proof: start !== Infinity || null };
+      return checkedHistory(this.#reads.checked(node, Infinity), await read(node, asked, signal), { ...subject, failed }, start);
     });
     return this.#reads.read({ minHeight }, async (from) => {
       // The index of a history can lag behind the node's blocks.

@@ -169,11 +169,11 @@ export class Delivery {
       if (error.code !== 'unreachable') forget();
       throw error;
     });
-    if (answer.height) {
+    if (included) {
       const ids = new Set(this.#pending.inFlight().map(({ signed }) => signed?.id));
-      const isAlone = included && (included.count === 1 || (ids.size - 1) * IDS_PER_LOOKUP < included.count);
-      // With a path, the list only saves requests.
-      const found = isAlone ? [included] : await this.evidence.inBlock(answer.height, ids).catch((error) => (included ? [included] : Promise.reject(error)));
+      const isAlone = included.count === 1 || (ids.size - 1) * IDS_PER_LOOKUP < included.count;
+      // The list only saves requests.
+      const found = isAlone ? [included] : await this.evidence.inBlock(answer.height, ids).catch(() => [included]);
       if (found.length === 0) {
         forget();
         throw invalid('the transaction is not in this block');

@@ -8,7 +8,6 @@ import { invalid, TintypeError } from './error.js';
 import { ANSWER_MAX_MS, connect, QUIET, unreadable } from './event-source.js';
 import { escape, query } from './http.js';
 import { readIdentity } from './identity.js';
-import { lacksPath, withPaths } from './inclusion.js';
 import { asRequest, checkOptions, spaceName } from './input.js';
 import { headAfter, positionOf, readPosition, wentBack } from './position.js';
 
@@ -33,7 +32,7 @@ import { headAfter, positionOf, readPosition, wentBack } from './position.js';
  * @property {import('./age.js').Duration} [maxAge] how old the newest block may be, for a stream that begins now
  * @property {AbortSignal} [signal] ends the stream
  */
-/** @typedef {{ node: Endpoint, head: SeenBlock, hasProofs: boolean } & Awaited<ReturnType<typeof connect>>} Connection */
+/** @typedef {{ node: Endpoint, head: SeenBlock } & Awaited<ReturnType<typeof connect>>} Connection */
 
 /** The option of a caller that has seen nothing before `from`, so that blocks which a restore has undone there do not matter. */
 export const SEEN_NOTHING = Symbol('seen nothing');
@@ -152,15 +151,8 @@ class Follower {
     if (this.#faulty.has(url)) throw this.#faulty.get(url);
     const node = this.#client.endpoint(url).during(this.#lifetime);
     const head = await headAfter(node, this.#seen, AbortSignal.timeout(ANSWER_MAX_MS));
-    const ask = async (/** @type {true | null} */ proof) => {
-      const path = `/v1/events?from=${this.#next}${this.#filter}${proof ? '&proof=true' : ''}`;
-      return { node, head, hasProofs: proof === true, ...(await connect(node, path)) };
-    };
-    if (!this.#verifier) return ask(null);
-    const connection = await withPaths(ask);
-    if (connection.hasProofs || this.#asked.allowsUnverified) return connection;
-    connection.close();
-    throw lacksPath(node);
+    const path = `/v1/events?from=${this.#next}${this.#filter}${this.#verifier ? '&proof=true' : ''}`;
+    return { node, head, ...(await connect(node, path)) };
   }
 
   /**
@@ -198,8 +190,8 @@ class Follower {
   }
 
   /** Checks a block, and moves on only if all of it can be used. @type {<T>(connection: Connection, given: any, derive: (event: BlockEvent) => Promise<T>) => Promise<T>} */
-  async #takeBlock({ node, head, hasProofs }, given, derive) {
-    const { event, header } = await readBlockEvent(this.#reads.checked(node, Infinity, this.#verifier), given, { ...this.#asked, hasProofs });
+  async #takeBlock({ node, head }, given, derive) {
+    const { event, header } = await readBlockEvent(this.#reads.checked(node, Infinity, this.#verifier), given, { ...this.#asked, hasProofs: Boolean(this.#verifier) });
     const [{ height, hash, time }, seen] = [event, this.#seen];
     if (header && !this.#asked.isFiltered && height !== this.#next) throw invalid(`its events leave out block ${this.#next}`);
     // The node's status has no proof, but this header has one.

@@ -3,9 +3,8 @@
 import { decode } from './codec.js';
 import { invalid, TintypeError } from './error.js';
 import { signedTransaction } from './formats.js';
-import { escape, request } from './http.js';
+import { request } from './http.js';
 import { lookupPath, verifyLookup } from './inclusion.js';
-import { receiptIn } from './programs.js';
 import { readContent } from './transaction.js';
 import { isVerdict, unclear } from './verdicts.js';
 
@@ -28,8 +27,6 @@ export const hasExpired = ({ nonce, last_valid }, account) => account.nonce <= n
 export class Evidence {
   #access;
   #address;
-  /** The nodes of release 0.1.7, which refuse `proof=true`. @type {Set<string>} */
-  #withoutPaths = new Set();
   /** The id of the chain, which never changes, even if a URL leads to a node of another one. @type {string | undefined} */
   chain;
 
@@ -58,20 +55,16 @@ export class Evidence {
   }
 
   /**
-   * Waits for the block of a transaction. `included` is missing if it has none, or if the node has no paths.
+   * Waits for the block of a transaction. `included` is missing if it has none.
    * @type {(url: string, id: string, wait: number) => Promise<{ answer: any, included?: Included }>}
    */
   async waitFor(url, id, wait) {
     const from = this.#access.checked(url);
-    const proof = this.#withoutPaths.has(url) ? null : true;
-    const answer = await request(from.node, lookupPath(id, { wait, proof })).catch((error) => {
-      if (error.code !== 'bad_request') throw error;
-      if (!proof) throw unclear(url);
-      this.#withoutPaths.add(url);
+    const answer = await request(from.node, lookupPath(id, { wait, proof: true })).catch((error) => {
+      throw error.code === 'bad_request' ? unclear(url) : error;
     });
-    if (answer === undefined) return this.waitFor(url, id, wait);
     if (!isVerdict(answer, id)) throw unclear(url);
-    return answer.height && proof ? { answer, included: await verifyLookup(from, answer) } : { answer };
+    return answer.height ? { answer, included: await verifyLookup(from, answer) } : { answer };
   }
 
   /** Those of these transactions that are in a block, by its list. @type {(height: number, ids: Set<string | undefined>) => Promise<Included[]>} */
@@ -116,17 +109,8 @@ export class Evidence {
     return payment.result.outcome === 'applied' ? 'applied' : 'dead';
   }
 
-  /** The receipt of a committed transaction. A node without paths proves it with the list of the block. @param {string} id */
+  /** The receipt of a committed transaction. @param {string} id */
   receipt(id) {
-    const { reader } = this.#access;
-    return reader.receipt(id).catch(async (error) => {
-      if (error.code !== 'unverified') throw error;
-      const { height, receipt } = await reader.get(lookupPath(id, {}));
-      const page = await readContent(await reader.get(lookupPath(escape(receipt.page), {})));
-      const found = await this.inBlock(height, new Set([id, page.id]));
-      const own = found.find((one) => one.id === id);
-      if (!own || found.length < 2) throw invalid("it names no receipt that is in the transaction's block");
-      return { ...receiptIn(page, own), height: own.header.height, verified: true };
-    });
+    return this.#access.reader.receipt(id);
   }
 }

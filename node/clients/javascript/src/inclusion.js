@@ -58,15 +58,9 @@ export async function verifyPath(root, id, { index, count, outcome, path }, last
   if (used !== path.length || (await parentOf(u64.write(count), node)) !== root) throw wrong();
 }
 
-/** A node of release 0.1.7 has no paths. @type {(node: import('./endpoint.js').Target) => TintypeError} */
+/** @type {(node: import('./endpoint.js').Target) => TintypeError} */
 export const lacksPath = (node) =>
-  new TintypeError('unverified', `${`${node}` || 'the node'} sends no proof of the transaction`, 'the node needs an update to release 0.2.0 or later; or ask another node');
-
-/**
- * Reads an answer with `proof=true`, or without it if that is all that the node refuses.
- * @type {(read: (proof: true | null) => Promise<any>) => Promise<any>}
- */
-export const withPaths = (read) => read(true).catch((error) => (error.code === 'bad_request' ? read(null) : Promise.reject(error)));
+  new TintypeError('unverified', `${`${node}` || 'the node'} sends no proof of the transaction`, 'ask another node');
 
 /** The path of a lookup in the API. @type {(id: string, options: { proof?: boolean | null, wait?: number }) => string} */
 export const lookupPath = (id, options) => `/v1/transactions/${id}${query(options)}`;

@@ -2,7 +2,7 @@
 
 import { invalid, TintypeError } from './error.js';
 import { escape, request } from './http.js';
-import { lacksPath, lookupPath, receiptPageOf, verifyLookup, verifyPath, withPaths } from './inclusion.js';
+import { lacksPath, lookupPath, receiptPageOf, verifyLookup, verifyPath } from './inclusion.js';
 import { usesPrograms, withFacts } from './meaning.js';
 import { concernsByProgram, receiptIn } from './programs.js';
 import { asExecuted, concerns, readContent } from './transaction.js';
@@ -15,8 +15,7 @@ import { asExecuted, concerns, readContent } from './transaction.js';
  * @type {(from: CheckedNode, id: string, verify: boolean) => Promise<{ found: any, readReceipt: () => Promise<import('./programs.js').Receipt> }>}
  */
 export async function lookUp(from, id, verify) {
-  const read = (/** @type {true | null} */ proof) => request(from.node, lookupPath(id, { proof }));
-  const given = await (verify ? withPaths(read) : read(null));
+  const given = await request(from.node, lookupPath(id, { proof: verify || null }));
   // No proof covers what a node says about the first use of a reference.
   const { repeated: _repeated, first: _first, ...content } = await readContent(given);
   const { receipt: _receipt, outcome: _outcome, header: _header, certificate: _certificate, inclusion, ...answer } = content;

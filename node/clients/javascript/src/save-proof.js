@@ -6,7 +6,7 @@ import { invalid, TintypeError } from './error.js';
 import { toHex } from './hex.js';
 import { parseExactly, query, request, stringifyExactly } from './http.js';
 import { readIdentity } from './identity.js';
-import { lacksPath, lookupPath, withPaths } from './inclusion.js';
+import { lacksPath, lookupPath } from './inclusion.js';
 import { asRequest, checkFields, malformed } from './input.js';
 import { referenceKey, REFERENCES_SPACE, referenceValue } from './meaning.js';
 import { digitsOf, pathOf } from './paths.js';
@@ -115,7 +115,7 @@ const blockReader = (name) => async ({ node }) => {
 
 /** @type {(name: string) => Read} */
 const transactionReader = (name) => async ({ node }) => {
-  const { id, status, height, transaction, inclusion, header, certificate } = await withPaths((proof) => request(node, lookupPath(name, { proof })));
+  const { id, status, height, transaction, inclusion, header, certificate } = await request(node, lookupPath(name, { proof: true }));
   if (!height) throw new TintypeError('not_found', `the transaction is in no block: its status is ${status}`, 'save its proof once it is committed');
   if (!id.startsWith(name) || !transaction) throw invalid('it is another transaction');
   if (!inclusion) throw lacksPath(node);

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { Client, verifyAnswer } from '../src/index.js';
-import { alterAnswers, asOldNode, interceptFetch } from './faults.js';
+import { alterAnswers, interceptFetch } from './faults.js';
 import { startTestnet } from './testnet.js';
 
 const HOUR_MS = 3_600_000;
@@ -104,12 +104,12 @@ test("a transaction's proof is its path, and a slow clock does not matter", asyn
   }
 });
 
-test('a node without paths is skipped', async (t) => {
-  const old = `${testnet.urls[0]}/old`;
-  asOldNode(t, old, testnet.urls[0]);
+test('a node that leaves out the paths is skipped', async (t) => {
+  const mute = `${testnet.urls[0]}/mute`;
+  interceptFetch(t, (url, options, next) => next(url.startsWith(mute) ? url.replace('/mute', '').replace(/(transactions.*)proof=true/, '$1') : url, options));
   const reads = [(reader) => reader.transaction(paid.id), (reader) => reader.history({ space: 's' }), (reader) => reader.saveProof({ transaction: paid.id })];
   for (const read of reads) {
-    await assert.rejects(read(new Client(old, { trust: testnet.genesis })), { code: 'unverified', help: /needs an update/ });
-    await read(new Client([old, ...testnet.urls], { trust: testnet.genesis }));
+    await assert.rejects(read(new Client(mute, { trust: testnet.genesis })), { code: 'unverified' });
+    await read(new Client([mute, ...testnet.urls], { trust: testnet.genesis }));
   }
 });

@@ -52,21 +52,6 @@ export function alterEvents(t, change, route = (url) => url) {
 }
 
 /**
- * Makes the node at `old` answer like release 0.1.7, which has no paths of transactions, and no proofs in events.
- * @param {import('node:test').TestContext} t
- * @param {string} old
- * @param {string} real the node that answers for it
- */
-export function asOldNode(t, old, real = old) {
-  const refusal = (/** @type {string} */ code, /** @type {number} */ status) => Response.json({ error: { code, message: code } }, { status });
-  interceptFetch(t, async (url, options, next) => {
-    if (!url.startsWith(old)) return next(url, options);
-    if (url.includes('/nonces/')) return refusal('not_found', 404);
-    return /\/(transactions|events).*proof=/.test(url) ? refusal('bad_request', 400) : next(url.replace(old, real), options);
-  });
-}
-
-/**
  * Runs a server on loopback until the test ends, and returns its port.
  * @param {import('node:test').TestContext} t
  * @param {import('node:net').Server} server

@@ -6,7 +6,7 @@ import { parseJson } from '../src/http.js';
 import { callOf, Client, programAddress } from '../src/index.js';
 import { actionOf, isSent, roleOf } from '../src/meaning.js';
 import { example } from './example.js';
-import { alterAnswers, alterEvents, asOldNode } from './faults.js';
+import { alterAnswers, alterEvents } from './faults.js';
 import { startTestnet } from './testnet.js';
 
 let testnet, client, alice, seller, opened, shown, released;
@@ -113,8 +113,7 @@ test('no JSON of a program keeps an answer from being read', () => {
   assert.deepEqual(parseJson(JSON.stringify(odd)), odd);
 });
 
-test('a failed call is explained by its receipt, also through a node without paths', async (t) => {
-  asOldNode(t, testnet.urls[0]);
+test('a failed call is explained by its receipt', async () => {
   const sender = new Client(testnet.urls[0], { trust: testnet.genesis }).sender(await testnet.key('alice'));
   await assert.rejects(sender.call('escrow', 'missing'), { code: 'program_failed' });
 });

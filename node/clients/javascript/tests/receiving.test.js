@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { Client, Key } from '../src/index.js';
-import { alterAnswers, alterEvents, asOldNode, interceptFetch } from './faults.js';
+import { alterAnswers, alterEvents, interceptFetch } from './faults.js';
 import { startTestnet } from './testnet.js';
 
 /** The tests answer for this node. */
@@ -84,17 +84,13 @@ test('a stream that begins now refuses an old block, and takes no word for its h
   await assert.rejects(clientOf(testnet.urls).payments(shop.address).next(), { code: 'behind' });
 });
 
-test('without proofs, payments need consent and are marked', async (t) => {
+test('without proofs, payments need consent and are marked', async () => {
   const marks = async (by) => (await received(by)).map(({ verified }) => verified);
   await assert.rejects(received(new Client(testnet.urls)), { code: 'unverified' });
   assert.deepEqual(await marks(new Client(testnet.urls, { unverified: true })), [false, false, false]);
   const trust = `${last.height}:${last.block_hash}`;
   await assert.rejects(received(new Client(testnet.urls, { trust })), { code: 'unverified' });
   assert.deepEqual(await marks(new Client(testnet.urls, { trust, unverified: true })), [false, false, true]);
-  asOldNode(t, LIAR, testnet.urls[0]);
-  await assert.rejects(received(clientOf(LIAR)), { code: 'unverified', help: /update/ });
-  assert.deepEqual(await marks(clientOf(LIAR, { unverified: true })), [false, false, false]);
-  assert.deepEqual(await marks(clientOf([LIAR, ...testnet.urls])), [true, true, true]);
 });
 
 const LIES = {

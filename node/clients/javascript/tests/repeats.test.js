@@ -10,7 +10,7 @@ import { hash, Tag } from '../src/hash.js';
 import { Client, formatAddress, formatPublicKey, Key, parseAddress } from '../src/index.js';
 import { Notes } from '../src/notes.js';
 import { Payment } from '../src/payment.js';
-import { asOldNode, interceptFetch } from './faults.js';
+import { interceptFetch } from './faults.js';
 import { startTestnet } from './testnet.js';
 
 /** @type {Awaited<ReturnType<typeof startTestnet>>} */
@@ -107,13 +107,12 @@ test('the notes are bounded, and the oldest go first', () => {
   assert.equal([...notes.payments()].length, 63);
 });
 
-test('one payment takes three requests, and a node without paths commits payments, too', async (t) => {
+test('one payment takes three requests', async (t) => {
   const { sender, to, balance } = await prepare();
   const asked = [];
   interceptFetch(t, (url, options, next) => next(url, options).finally(() => asked.push(url)));
   await sender.send(pay(formatAddress(to)));
   assert.equal(asked.length, 3, `${asked}`);
-  asOldNode(t, testnet.urls[0]);
   assert.equal((await sender.send(pay(to))).verified, true);
   await assert.rejects(sender.send(pay(to, 10 ** 9)), { code: 'insufficient_balance' });
   assert.equal(await balance(), 10n);

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { FOR_SENDERS } from '../src/evidence.js';
+import { Evidence, FOR_SENDERS } from '../src/evidence.js';
 import { hash, Tag } from '../src/hash.js';
 import { request } from '../src/http.js';
 import { Client, Key } from '../src/index.js';
@@ -36,20 +36,17 @@ test('a long backlog is sent once, a little at a time, and does not time out', a
   const [mempool, blocks, received] = [[], [], []];
   let inFlightMax = 0;
   let waits = 0;
-  interceptFetch(t, async (url, { body }) => {
-    if (body) {
-      const ids = await Promise.all(JSON.parse(body).map((hex) => hash(Tag.transactionId, hex)));
-      received.push(...ids);
-      inFlightMax = Math.max(inFlightMax, mempool.push(...ids));
-      return Response.json(ids.map((id) => ({ id, status: 'pending' })));
-    }
-    // This chain has no proofs, so the sender reads the lists of its blocks.
-    if (url.includes('proof')) return Response.json({ error: { code: 'bad_request' } }, { status: 400 });
-    // Every other wait ends without a block.
-    const id = url.match(/[0-9a-f]{64}/)[0];
+  interceptFetch(t, async (_url, { body }) => {
+    const ids = await Promise.all(JSON.parse(body).map((hex) => hash(Tag.transactionId, hex)));
+    received.push(...ids);
+    inFlightMax = Math.max(inFlightMax, mempool.push(...ids));
+    return Response.json(ids.map((id) => ({ id, status: 'pending' })));
+  });
+  // This chain has no proofs. Every other wait ends without a block.
+  t.mock.method(Evidence.prototype, 'waitFor', async (_url, id) => {
     pass(2000);
-    if (++waits % 2) return Response.json({ id, status: 'pending' });
-    return Response.json({ id, status: 'committed', height: blocks.push(mempool.splice(0, 2)) });
+    if (++waits % 2) return { answer: { id, status: 'pending' } };
+    return { answer: { id, status: 'committed', height: blocks.push(mempool.splice(0, 2)) }, included: { count: 2 } };
   });
   const chain = 'c1'.repeat(32);
   const client = Object.assign(new Client('http://unused'), { ask: (attempt) => attempt('http://unused').catch(() => {}) });

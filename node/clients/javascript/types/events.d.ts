@@ -46,7 +46,6 @@ export type EventOptions = {
 export type Connection = {
     node: Endpoint;
     head: SeenBlock;
-    hasProofs: boolean;
 } & Awaited<ReturnType<typeof connect>>;
 /** @import { Asked, BlockEvent, NodeEvent } from './block-event.js' */
 /** @import { Client } from './client.js' */
@@ -68,7 +67,7 @@ export type Connection = {
  * @property {import('./age.js').Duration} [maxAge] how old the newest block may be, for a stream that begins now
  * @property {AbortSignal} [signal] ends the stream
  */
-/** @typedef {{ node: Endpoint, head: SeenBlock, hasProofs: boolean } & Awaited<ReturnType<typeof connect>>} Connection */
+/** @typedef {{ node: Endpoint, head: SeenBlock } & Awaited<ReturnType<typeof connect>>} Connection */
 /** The option of a caller that has seen nothing before `from`, so that blocks which a restore has undone there do not matter. */
 export declare const SEEN_NOTHING: unique symbol;
 /**

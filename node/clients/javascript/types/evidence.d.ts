@@ -37,7 +37,7 @@ export declare class Evidence {
         next_nonce: number;
     }>;
     /**
-     * Waits for the block of a transaction. `included` is missing if it has none, or if the node has no paths.
+     * Waits for the block of a transaction. `included` is missing if it has none.
      * @type {(url: string, id: string, wait: number) => Promise<{ answer: any, included?: Included }>}
      */
     waitFor(url: string, id: string, wait: number): Promise<{
@@ -54,27 +54,9 @@ export declare class Evidence {
      * @type {(payment: Payment) => Promise<'dead' | 'unused' | 'applied' | 'unknown'>}
      */
     fateOf(payment: import("./payment.js").Payment): Promise<"applied" | "dead" | "unknown" | "unused">;
-    /** The receipt of a committed transaction. A node without paths proves it with the list of the block. @param {string} id */
-    receipt(id: string): Promise<{
+    /** The receipt of a committed transaction. @param {string} id */
+    receipt(id: string): Promise<import("./programs.js").Receipt & {
         height: number;
         verified: boolean;
-        id: string;
-        fuel: number;
-        fee: number;
-        result: any;
-        events: import("./programs.js").ProgramEvent[];
-        calls: {
-            program: string;
-            result: any;
-            paid: string[];
-            written: string[];
-        }[];
-        error: {
-            kind: string;
-            message: string;
-        } | null;
-    } | (import("./programs.js").Receipt & {
-        height: number;
-        verified: boolean;
-    })>;
+    }>;
 }

@@ -34,13 +34,8 @@ export type LastNodes = {
  * @type {(root: string, id: string, inclusion: Inclusion, last?: LastNodes) => Promise<void>}
  */
 export declare function verifyPath(root: string, id: string, { index, count, outcome, path }: Inclusion, last?: LastNodes | undefined): Promise<void>;
-/** A node of release 0.1.7 has no paths. @type {(node: import('./endpoint.js').Target) => TintypeError} */
+/** @type {(node: import('./endpoint.js').Target) => TintypeError} */
 export declare const lacksPath: (node: import('./endpoint.js').Target) => TintypeError;
-/**
- * Reads an answer with `proof=true`, or without it if that is all that the node refuses.
- * @type {(read: (proof: true | null) => Promise<any>) => Promise<any>}
- */
-export declare const withPaths: (read: (proof: true | null) => Promise<any>) => Promise<any>;
 /** The path of a lookup in the API. @type {(id: string, options: { proof?: boolean | null, wait?: number }) => string} */
 export declare const lookupPath: (id: string, options: {
     proof?: boolean | null;

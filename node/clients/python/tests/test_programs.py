@@ -96,14 +96,6 @@ class Programs(unittest.TestCase):
         client = self.lied_to(lambda _, answer: answer.get("inclusion", {}).update(receipt_page=other))
         self.assertRaises(NotVerifiedError, client.receipt, self.opened.id)
 
-    def test_a_call_has_its_receipt_from_a_node_that_serves_no_paths(self):
-        proxy, refusal = Proxy(self.net.urls[0]), (400, b'{"error": {"code": "bad_request"}}')
-        self.addCleanup(proxy.stop)
-        proxy.change = lambda path, answer: refusal if "/transactions/" in path and "proof=" in path else answer
-        sender = Sender(Client(proxy.url, trust=self.net.genesis), self.net.key("bob"))
-        self.addCleanup(sender.stop)
-        self.assertRaisesRegex(RefusedError, "deal 1 is not open", sender.call, "escrow", "show", {"id": 1})
-
     def test_a_range_is_sorted_and_each_record_is_proven(self):
         page = self.client.record_range("log", from_key=b" ", reverse=True, limit=2)
         self.assertEqual(([one.key for one in page.records], page.next), ([b"\xff", b"+"], b" "))

@@ -1,7 +1,6 @@
 """Unclear answers, nodes that are behind and a chain that goes back, on a testnet of one node."""
 
 import json
-import re
 import secrets
 import threading
 import time
@@ -198,14 +197,7 @@ class SlipsTest(unittest.TestCase):
         self.assertLess(len(client.save_proof(transaction=sent.id)), 4000)
         self.assertEqual([path for path in paths if "/blocks" in path], [])
 
-    def test_a_node_that_serves_no_paths_is_skipped(self):
-        sent = self.sender(self.testnet.client()).send(self.pay)
-        refusal = 400, b'{"error": {"code": "bad_request"}}'
-        self.proxy.change = lambda path, answer: refusal if re.search("transactions.*proof=", path) else answer
-        for read in (lambda one: one.transaction(sent.id), lambda one: next(one.history(account=self.bob.address))):
-            only_old = Client(self.proxy.url, trust=self.testnet.genesis)
-            self.assertRaisesRegex(NotVerifiedError, r"\(unverified\): update that node", read, only_old)
-            self.assertTrue(read(Client(self.proxy.url, self.url, trust=self.testnet.genesis)).verified)
+    def test_an_id_that_is_no_hex_is_refused(self):
         self.assertRaisesRegex(RefusedError, "bad_request", self.testnet.client().transaction, "xyz")
 
     def test_subjects_as_the_releases_took_them(self):

@@ -29,7 +29,7 @@ from .event_proofs import EventReader
 from .events import Follower, Start
 from .genesis import Genesis
 from .history import History, JoinedPage, join_pages, read_despite_pruning, wait_for_index
-from .inclusion import get_with_proof
+from .inclusion import with_proof
 from .inputs import checked, checked_hash, checked_height, checked_key
 from .key_range import KeyRange, RecordRange
 from .light import Checkpoint
@@ -242,8 +242,7 @@ class Client(Reader):
         """What happened to a transaction. This is verified only if it is in a block.
 
         If all nodes have pruned that block, the error is `not_found`, with `details["first_height_searched"]`, and
-        `details["complete"]` is false. Nodes of release 0.1.7 cannot prove transactions, histories or events, so a
-        client with `trust` skips them.
+        `details["complete"]` is false.
         """
         return self._look_up(id, min_height, lambda status, _: status, needs_proof=self.checker.trust is not None)
 
@@ -260,7 +259,7 @@ class Client(Reader):
         def read(node: Node, floor: int) -> T:
             head, path = head_from(node, floor), api_path("transactions", id)
             try:
-                answer = get_with_proof(node, path) if needs_proof else node.get(path)
+                answer = node.get(with_proof(path) if needs_proof else path)
             except RefusedError as error:
                 if error.code == "not_found":
                     self._age.check(node, head.height, head.block_time)
@@ -330,7 +329,7 @@ class Client(Reader):
             wanted = {"past": "true" if past else None, "failed": "true" if failed else None}
             path = api_path(*of, "transactions", before=before, limit=PAGE_TRANSACTIONS, **wanted)
             is_believed = self.checker.trust is None
-            page = read_unproven(HistoryPage, answer := node.get(path) if is_believed else get_with_proof(node, path))
+            page = read_unproven(HistoryPage, answer := node.get(path if is_believed else with_proof(path)))
             if page.to_height < floor:
                 raise BehindError.at(node, page.to_height, floor)
             if is_believed:

@@ -40,12 +40,6 @@ class EventReader:
         self.needs_proofs = client.checker.trust is not None
         self._has_details = self.is_filtered or details
 
-    def accept_missing_proof(self, node: Node) -> None:
-        """Raises `unverified`, unless the client may believe its nodes."""
-        if self.needs_proofs and not self._client._may_believe:
-            message = f"cannot verify the events: {node.url} sends no proofs"
-            raise NotVerifiedError("unverified", message, "update that node, or ask another one")
-
     def read(self, node: Node, document: Document) -> BlockEvent:
         try:
             event = from_json(BlockEvent, document)

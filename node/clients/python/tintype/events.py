@@ -130,17 +130,7 @@ class Follower[T]:
 
     def _documents(self, node: Node, timeout: StreamTimeout) -> Iterator[dict[str, Any] | None]:
         path = api_path("events", **{"from": self._next_height}, **self._reader.query)
-        if self._reader.needs_proofs:
-            try:
-                yield from read_events(node.lines(with_proof(path), timeout))
-                return
-            except Error as error:
-                # Nodes of release 0.1.7 refuse `proof=true`. The reader decides whether their events will do.
-                if error.code != "bad_request":
-                    raise
-        for document in read_events(node.lines(path, timeout)):
-            self._reader.accept_missing_proof(node)
-            yield document
+        return read_events(node.lines(with_proof(path) if self._reader.needs_proofs else path, timeout))
 
     def _advance(self, node: Node, chain_id: str, event: BlockEvent) -> Sequence[T]:
         if event.height > self._next_height and not self._reader.is_filtered:

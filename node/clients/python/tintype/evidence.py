@@ -13,14 +13,13 @@ from .answers import Block, TransactionStatus
 from .blocks import Header
 from .client import Client
 from .codec import with_fields
-from .errors import Error, NotVerifiedError, RefusedError
+from .errors import Error, NotVerifiedError
 from .inclusion import with_proof
-from .inputs import checked_hash
 from .marks import BlockMark, check_reached
 from .meaning import role_of
-from .node import REQUEST_SECONDS, Node, api_path
+from .node import Node, api_path
 from .proof_checker import Document, ProvenTransaction, read_unproven
-from .receipts import Receipt, reading, receipt_in
+from .receipts import Receipt
 from .transactions import Transaction
 from .verdicts import SUBMIT_SECONDS, read_verdict
 
@@ -33,13 +32,12 @@ class Evidence:
         self.is_trusted = client.checker.trust is not None
         self._client = client
         self._last_block: Block | None = None
-        # The nodes of release 0.1.7, which refuse `proof=true`. Their blocks prove the same.
-        self._without_paths: set[Node] = set()
 
     def wait(self, node: Node, sent: Transaction, seconds: int, is_alone: bool) -> TransactionStatus:
         """The node's verdict after at most `seconds`. If it names a block, it is verified."""
         path, patience = api_path("transactions", sent.id, wait=seconds), seconds + SUBMIT_SECONDS
-        if is_alone and (answer := self._get_with_proof(node, path, patience)) is not None:
+        if is_alone:
+            answer = node.get(with_proof(path), patience)
             status = read_verdict(node, answer, sent)
             return status if status.height is None else self._verify(node, answer, sent.id).status
         status = read_verdict(node, node.get(path, patience), sent)
@@ -48,8 +46,8 @@ class Evidence:
     def confirm(self, node: Node, status: TransactionStatus, is_alone: bool) -> TransactionStatus:
         """Verifies that a transaction is in a block. For many transactions, the block's list is the cheaper proof."""
         id = status.id or ""
-        if is_alone and (answer := self._get_with_proof(node, api_path("transactions", id))) is not None:
-            proven = self._verify(node, answer, id).status
+        if is_alone:
+            proven = self._verify(node, node.get(with_proof(api_path("transactions", id))), id).status
             # The answer to a repeated POST also says that the failure is not a new one.
             return replace(proven, message=status.message, help=status.help) if proven.code == status.code else proven
         return self._find_in_list(status)
@@ -86,18 +84,8 @@ class Evidence:
         """The receipt of a transaction that a block is known to have."""
 
         def read(node: Node, floor: int) -> Receipt:
-            path = api_path("transactions", id)
             check_reached(node, floor)
-            if (answer := self._get_with_proof(node, path)) is not None:
-                return self._verify(node, answer, id).receipt()
-            answer = node.get(path)
-            block = self._block_of(read_unproven(TransactionStatus, answer))
-            with reading():
-                name = checked_hash(answer["receipt"]["page"], "the page")
-                page = Transaction.decode(bytes.fromhex(node.get(api_path("transactions", name))["transaction"]))
-                if page.id not in block.transactions:
-                    raise ValueError("its receipt is not in its block")
-                return receipt_in(page, block.transactions.index(id), id, block.height, self.is_trusted)
+            return self._verify(node, node.get(with_proof(api_path("transactions", id))), id).receipt()
 
         return self.reads._ask_current(read)
 
@@ -105,17 +93,6 @@ class Evidence:
         """Later reads of the sender and of its client have at least this height."""
         self.reads._floor.rise(height, mark)
         self._client._floor.rise(height, mark)
-
-    def _get_with_proof(self, node: Node, path: str, seconds: float = REQUEST_SECONDS) -> Document | None:
-        if node in self._without_paths:
-            return None
-        try:
-            return node.get(with_proof(path), seconds)
-        except RefusedError as error:
-            if error.code != "bad_request":
-                raise
-        self._without_paths.add(node)
-        return None
 
     def _verify(self, node: Node, answer: Document, id: str) -> ProvenTransaction:
         # The client notices here if the chain went back, and the header contradicts one that it has verified.

@@ -6,8 +6,6 @@ from typing import Any
 
 from .blocks import INNER_TAG, LEAF_TAG, OUTCOMES, Header
 from .codec import U32, from_json, tagged_hash
-from .errors import NotVerifiedError, RefusedError
-from .node import Node
 from .transactions import Transaction
 
 HASH_BYTES = 32
@@ -112,19 +110,6 @@ class InclusionReader:
             page = inclusion.verified_page(header)
             self._page, self._page_source = page, (given, header)
         return inclusion, page
-
-
-def get_with_proof(node: Node, path: str) -> dict[str, Any]:
-    """Asks for a transaction or a history with `proof=true`. Raises `unverified` if the node is too old for that."""
-    try:
-        return node.get(with_proof(path))
-    except RefusedError as error:
-        if error.code != "bad_request":
-            raise
-    # This raises the node's own error if the rest of the request is wrong.
-    node.get(path)
-    message = f"cannot verify the answer: {node.url} serves no proofs of transactions"
-    raise NotVerifiedError("unverified", message, "update that node, or ask another one")
 
 
 def with_proof(path: str) -> str:

@@ -9,7 +9,7 @@ from .blocks import LightBlock
 from .codec import U64, Address, decode
 from .errors import Error, InputError, RefusedError, error_from
 from .genesis import Genesis
-from .inclusion import get_with_proof
+from .inclusion import with_proof
 from .inputs import checked, checked_hash, checked_key
 from .light import Unproven
 from .marks import read_light_block
@@ -88,7 +88,7 @@ class ProofSource:
         return block
 
     def transaction(self, id: str) -> Fields:
-        answer = get_with_proof(self.node, api_path("transactions", id))
+        answer = self.node.get(with_proof(api_path("transactions", id)))
         if answer["height"] is None:
             message = f"the transaction is in no block: its status is {answer['status']}"
             raise RefusedError("not_found", message, "save its proof once it is committed")

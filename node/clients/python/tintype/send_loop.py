@@ -403,7 +403,7 @@ class SendLoop(SendQueue):
         elif status.code in USED_NONCE or (status.code in UNUSED_NONCE and self._is_nonce_used(submission)):
             if status.code == "not_found":
                 submission.lacked_by.add(node)
-            self._resolve_nonce(node, submission)
+            self._resolve_nonce(submission)
         elif status.code == "nonce_taken":
             return True
         elif status.code == "expired" and self._height >= (last := submission.versions[-1]).last_valid:
@@ -444,7 +444,7 @@ class SendLoop(SendQueue):
         message = f"the transaction failed: {status.message}"
         return RefusedError(status.code or "failed", message, status.help or "", details)
 
-    def _resolve_nonce(self, node: Node, submission: Submission) -> None:
+    def _resolve_nonce(self, submission: Submission) -> None:
         """The nonce seems to be used. Only the proof of the transaction that has used it decides anything."""
         evidence, last, used_at = self.evidence(), submission.versions[-1], submission.nonce_used_at
         submission.may_be_held = True
@@ -454,10 +454,6 @@ class SendLoop(SendQueue):
         if is_hopeless or not self._lacks_proof:
             if user := evidence.user_of_nonce(last):
                 return self._settle(submission, user)
-            # A node of release 0.1.7 has no such proof, but finds an earlier version by its bytes.
-            for status in submit(node, submission.versions[:-1]) if len(submission.versions) > 1 else ():
-                if status.height is not None:
-                    return self._settle(submission, evidence.confirm(node, status, is_alone=True))
             self._lacks_proof = True
         if not self._is_nonce_used(submission):
             return
