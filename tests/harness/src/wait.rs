@@ -4,12 +4,10 @@ use std::time::{Duration, Instant};
 
 /// Long enough for a busy machine.
 pub const TIMEOUT: Duration = Duration::from_secs(90);
-/// The first pause is short, because most commands end within milliseconds. Each doubles it.
-const PAUSE_FIRST: Duration = Duration::from_millis(1);
-const PAUSE_MAX: Duration = Duration::from_millis(25);
-/// A check that runs a command takes processor time from the nodes that it waits for. So the pause
-/// is at least as long as the check, up to this.
-const PAUSE_AFTER_SLOW_CHECK_MAX: Duration = Duration::from_millis(100);
+/// A check takes processor time from the nodes that it waits for. So each pause is a fifth of the
+/// time waited so far, or as long as the check if that is more, within these bounds.
+const PAUSE_MIN: Duration = Duration::from_millis(1);
+const PAUSE_MAX: Duration = Duration::from_millis(500);
 
 /// Repeats `check` until it succeeds. Panics with the last error after 90 s.
 ///
@@ -37,15 +35,14 @@ pub fn eventually_within<T>(
 
 /// Repeats `check` until it succeeds. Returns its last error after `timeout`.
 pub fn poll<T, E>(timeout: Duration, mut check: impl FnMut() -> Result<T, E>) -> Result<T, E> {
-    let deadline = Instant::now() + timeout;
-    let mut pause = PAUSE_FIRST;
+    let began = Instant::now();
     loop {
-        let begun = Instant::now();
+        let check_began = Instant::now();
         let result = check();
-        if result.is_ok() || Instant::now() > deadline {
+        if result.is_ok() || began.elapsed() > timeout {
             return result;
         }
-        std::thread::sleep(begun.elapsed().clamp(pause, PAUSE_AFTER_SLOW_CHECK_MAX));
-        pause = PAUSE_MAX.min(pause * 2);
+        let pause = check_began.elapsed().max(began.elapsed() / 5);
+        std::thread::sleep(pause.clamp(PAUSE_MIN, PAUSE_MAX));
     }
 }

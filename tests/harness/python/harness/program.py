@@ -25,6 +25,7 @@ LAST_RELEASE = "6f2310f"
 TARGET = Path(os.environ.get("CARGO_TARGET_DIR", ROOT / "target")).resolve()
 # Only a hang reaches this limit.
 TIMEOUT_SECONDS = 120
+PAUSE_SECONDS_MAX = 0.5
 PORTS_PER_RANGE = 32
 # A module whose method `burn` is an endless loop.
 BURNER = bytes.fromhex(
@@ -55,14 +56,15 @@ def releases(having: str) -> list[Path]:
 
 def eventually[T](what: str, probe: Callable[[], T | None]) -> T:
     """Repeats `probe` while it fails or returns something false."""
-    deadline, last = time.monotonic() + TIMEOUT_SECONDS, None
-    while time.monotonic() < deadline:
+    began, last = time.monotonic(), None
+    while (waited := time.monotonic() - began) < TIMEOUT_SECONDS:
         try:
             if result := probe():
                 return result
         except (AssertionError, OSError) as error:
             last = error
-        time.sleep(0.05)
+        # A probe takes processor time from what it waits for, so a long wait asks less often.
+        time.sleep(min(0.05 + waited / 5, PAUSE_SECONDS_MAX))
     raise AssertionError(f"gave up waiting until {what}") from last
 
 
