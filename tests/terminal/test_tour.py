@@ -1,14 +1,12 @@
 """The `sh` blocks of the README, the tour and the page on books work when pasted, and print what is shown."""
 
 import unittest
-from concurrent.futures import ThreadPoolExecutor
 
-from harness.pages import paste, pasted_blocks
+from harness.pages import paste, pasted_blocks, rehearse
 from harness.program import ROOT, binary, sandbox, text_of
 from harness.samples import outdated
 
 PAGES = ("README.md", "docs/guide/testnet.md", "docs/guide/books.md")
-SHELLS = ("bash", "zsh")
 # What the text of a page says that its commands print.
 RESULTS = {
     "docs/guide/testnet.md": (
@@ -21,17 +19,21 @@ RESULTS = {
 
 
 class Tour(unittest.TestCase):
-    def test_each_page_works_in_each_shell(self):
-        # The shells run at the same time, because the commands mostly wait for blocks.
-        with ThreadPoolExecutor(len(SHELLS)) as pool:
-            runs = {(page, shell): pool.submit(paste, binary(), shell, page) for page in PAGES for shell in SHELLS}
-        for (page, shell), run in runs.items():
-            with self.subTest(page=page, shell=shell):
-                printed = run.result()
+    def test_each_page_works_in_zsh(self):
+        for page in PAGES:
+            with self.subTest(page):
+                printed = paste(binary(), "zsh", page)
                 missing = [result for result in RESULTS.get(page, ()) if result not in printed]
                 self.assertEqual(missing, [])
                 if faults := outdated(page, printed):
                     self.fail("\n\n".join([*faults, "If the change is intended, run `just tour-output`."]))
+
+    def test_bash_runs_the_same_commands_as_zsh(self):
+        for page in PAGES:
+            with self.subTest(page):
+                commands = rehearse("zsh", page).splitlines()
+                self.assertIn("<testnet><--detach>", commands)
+                self.assertEqual(rehearse("bash", page).splitlines(), commands)
 
     def test_the_readme_works_with_sentries(self):
         printed = paste(binary(), "bash", "README.md", "--sentries")

@@ -3,6 +3,8 @@
 import os
 import re
 import shlex
+import subprocess
+import tempfile
 from dataclasses import replace
 from pathlib import Path
 
@@ -13,6 +15,12 @@ BLOCK = re.compile(r"^```sh(?: exit=(\d+))?\n(.*?)^```", re.MULTILINE | re.DOTAL
 PAGE_SECONDS_MAX = 300
 # The script prints this line after each block.
 BLOCK_END = "--- end of block ---"
+# These replace the slow commands. `tintype` prints its arguments, and the files that they name.
+STUBS = """
+tintype() { for word in "$@"; do printf '<%s>' "$word"; if [ -f "$word" ]; then cat "$word"; fi; done; echo; }
+sleep() { :; }
+mktemp() { command mktemp "$@" XXXXXX; }
+"""
 
 
 def pasted_blocks(text: str) -> list[re.Match[str]]:
@@ -50,3 +58,11 @@ def paste(binary: Path, shell: str, page: str, testnet_options: str = "") -> str
         last_lines = "\n".join((folder / "log").read_text().splitlines()[-40:])
         assert done.returncode == 0, f"a command of {page} failed in {shell}:\n{last_lines}"
         return (folder / "log").read_text()
+
+
+def rehearse(shell: str, page: str) -> str:
+    """Returns what the shell passes to `tintype`, without running it. Fails if another command fails."""
+    script = STUBS + "".join(block[2] for block in pasted_blocks((ROOT / page).read_text()))
+    with tempfile.TemporaryDirectory() as folder:
+        words = [shell, "-eu", "-o", "pipefail", "-c", script]
+        return subprocess.check_output(words, cwd=folder, stdin=subprocess.DEVNULL, text=True, timeout=PAGE_SECONDS_MAX)
