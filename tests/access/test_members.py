@@ -2,13 +2,11 @@
 
 import base64
 import re
-import threading
-import urllib.request
 from dataclasses import replace
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
-from harness.program import HTTP, eventually, request, stop, text_of
+from harness.program import eventually, request, stop, text_of
+from harness.proxy import FakeNode
 from harness.scene import Scene, hurry
 
 
@@ -95,7 +93,7 @@ class Members(Scene):
         program("tx validator add node0 --power 5 --dir live")
         program(f"tx member remove {key} --dir live")
         reader = replace(program, env=program.env | {"TINTYPE_TOKEN": program.token("live/node0")})
-        reader.start_testnet(f"--dir copy --fork {program.url('live/node0')}")
+        reader.start_testnet(f"--dir copy --validators 1 --fork {program.url('live/node0')}")
         self.assertEqual(program("query members --dir copy")["members"], [])
 
 
@@ -156,32 +154,14 @@ class Tokens(Scene):
         self.assertIn(f"`tintype remote add rome {self.url} --token-file FILE --dir desk`", refused["error"]["help"])
 
     def test_a_remote_keeps_a_token_and_a_password_to_itself(self):
-        program, node, seen = self.program, self.url, []
+        program, node = self.program, self.url
         (program.folder / "token").write_text(text_of(program, "token add shop --scope send"))
-
-        class Proxy(BaseHTTPRequestHandler):
-            def do_GET(self):
-                seen.append(self.headers["Authorization"])
-                headers = {"Tintype-Token": self.headers["Tintype-Token"]}
-                body = HTTP.open(urllib.request.Request(node + self.path, headers=headers)).read()
-                self.send_response(200)
-                self.end_headers()
-                self.wfile.write(body)
-
-            def log_message(self, *_):
-                pass
-
-        server = ThreadingHTTPServer(("127.0.0.1", 0), Proxy)
-        threading.Thread(target=server.serve_forever).start()
-        self.addCleanup(server.server_close)
-        self.addCleanup(server.shutdown)
-        url, chain = (
-            f"127.0.0.1:{server.server_port}",
-            program("status")["nodes"][0]["chain_id"],
-        )
+        proxy = self.enterContext(FakeNode(node=node))
+        url, chain = proxy.address, program("status")["nodes"][0]["chain_id"]
         program(f"remote add rome http://me:p%40ss@{url} --token-file token --chain-id {chain} --dir app")
         self.assertTrue(program("query validators --dir app")["verified"])
-        self.assertEqual(set(seen), {f"Basic {base64.b64encode(b'me:p@ss').decode()}"})
+        seen = {one.headers.get("authorization") for one in proxy.requests}
+        self.assertEqual(seen, {f"Basic {base64.b64encode(b'me:p@ss').decode()}"})
         self.assertEqual(
             [remote["url"] for remote in program.read("app/remotes.json")["remotes"]],
             [f"http://{url}"],

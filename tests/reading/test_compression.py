@@ -4,14 +4,12 @@ import gzip
 import json
 import unittest
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager, suppress
-from http.server import BaseHTTPRequestHandler
-from threading import Thread
+from contextlib import ExitStack, contextmanager
 
 from harness.hosts import Host, curl, network
 from harness.program import binary, eventually, request
-from harness.proxy import Server
-from harness.scene import Scene, hurry
+from harness.proxy import FakeNode
+from harness.scene import Scene
 
 RECORDS = 2000
 PAGE = "/v1/spaces/generated/records?limit=1000"
@@ -27,7 +25,6 @@ class BetweenHosts(unittest.TestCase):
             program("init --dir node --http [::]:26001 --listen 127.0.0.1:26000 --no-discovery")
             program(f"genesis node/ --open --entries {RECORDS} --out node/genesis.json")
             cls.desk.program(binary()).write("genesis.json", program.read("node/genesis.json"))
-            hurry(program, "node")
             program.spawn("node --dir node", "node.log")
             eventually("it has a block", lambda: program("query block 1 --dir node"))
             cls.url = f"http://{cls.paris.address}:26001"
@@ -90,22 +87,13 @@ class DamagedBodies(Scene):
         """Yields a query through a proxy whose pages of records have the body that `encode` makes, and no length."""
         node = self.program.url("net/node0")
 
-        class Handler(BaseHTTPRequestHandler):
-            def do_GET(self) -> None:
-                status, text = request(node + self.path)
-                body = encode(text.encode()) if "/records" in self.path else gzip.compress(text.encode())
-                self.send_response_only(status)
-                self.send_header("Content-Encoding", "gzip")
-                with suppress(OSError):
-                    self.end_headers()
-                    self.wfile.write(body)
+        def answer(path: str, _: bytes | None) -> bytes:
+            status, text = request(node + path)
+            body = encode(text.encode()) if "/records" in path else gzip.compress(text.encode())
+            return b"HTTP/1.0 %d X\r\nContent-Encoding: gzip\r\n\r\n%s" % (status, body)
 
-        with Server(("127.0.0.1", 0), Handler) as server:
-            Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
-            try:
-                yield f"query space generated --all --dir net --node http://127.0.0.1:{server.server_port}"
-            finally:
-                server.shutdown()
+        with FakeNode(answer) as fake:
+            yield f"query space generated --all --dir net --node {fake.url}"
 
     def test_a_body_that_breaks_off_is_asked_for_once_more(self) -> None:
         # Before the header, within it, within the data, before the checksum and within the length.

@@ -2,14 +2,13 @@
 
 import base64
 import json
-import threading
 import time
 import unittest
 import unittest.mock
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+from harness.proxy import FakeNode
 
 import tintype
 from tintype import Client, CreateSpace, Genesis, InputError, Put, RefusedError, SecretKey, Sender, Transfer
@@ -20,25 +19,10 @@ from .testnet import Testnet
 SECRET = "tttok_0123456789abcdefghijklmnop"
 
 
-class Refusing(BaseHTTPRequestHandler):
-    """A proxy that refuses everything, and notes the secrets by the first part of the path."""
-
-    def do_GET(self):
-        self.server.seen[self.path.split("/")[1]] = (self.headers["Authorization"], self.headers["Tintype-Token"])
-        self.send_error(401)
-
-    def log_message(self, *_):
-        """Prints nothing."""
-
-
 class WithoutNodes(SecrecyTest):
     def test_each_node_gets_only_its_own_token_beside_the_password_of_its_proxy(self):
-        server = ThreadingHTTPServer(("127.0.0.1", 0), Refusing)
-        server.seen = {}
-        threading.Thread(target=server.serve_forever, args=[0.01]).start()
-        self.addCleanup(server.server_close)
-        self.addCleanup(server.shutdown)
-        rome, oslo, bern = (f"127.0.0.1:{server.server_port}/{name}" for name in ("rome", "oslo", "bern"))
+        server = self.enterContext(FakeNode(lambda *_: (401, b"<html>Unauthorized</html>")))
+        rome, oslo, bern = (f"{server.address}/{name}" for name in ("rome", "oslo", "bern"))
         tokens = {f"http://{rome}/": f"\ufeff{SECRET}1\r\n", oslo: f"{SECRET}2"}
         client = Client(f"app:{SECRET}%40ä@{rome}", oslo, bern, token=tokens)
         for ask in (client.members, lambda: next(client.events(start=1))):
@@ -47,7 +31,11 @@ class WithoutNodes(SecrecyTest):
             self.assert_hides(raised.exception, SECRET)
         basic = "Basic " + base64.b64encode(f"app:{SECRET}@ä".encode()).decode()
         wanted = {"rome": (basic, f"{SECRET}1"), "oslo": (f"Bearer {SECRET}2", None), "bern": (None, None)}
-        self.assertEqual(server.seen, wanted)
+        seen = {
+            path.split("/")[1]: (headers.get("authorization"), headers.get("tintype-token"))
+            for path, headers, _ in server.requests
+        }
+        self.assertEqual(seen, wanted)
         self.assertNotIn(SECRET, f"{client!r} {vars(client)} {[node.url for node in client.nodes]}")
 
     def test_a_token_that_cannot_be_meant_is_refused(self):

@@ -6,10 +6,11 @@ import threading
 import unittest
 from unittest import mock
 
+from harness.proxy import HEAD, event
+
 from tests.fake_chain import GENESIS
-from tests.raw_node import HEAD, chain_answer, event
 from tests.test_closing import FOR_EVER, PAYMENT, Paying
-from tests.test_events import block_event
+from tests.test_events import block_event, chain_answer
 from tintype import AsyncClient, AsyncSender, Client, Error, Sender, UndecidedError, aio
 
 

@@ -9,10 +9,10 @@ from concurrent.futures import Future
 from unittest import mock
 
 from harness.program import TIMEOUT_SECONDS, eventually
+from harness.proxy import HEAD, FakeNode, event, whole
 
 from tests.fake_chain import GENESIS, FakeChain
-from tests.raw_node import HEAD, RawNode, chain_answer, event, whole
-from tests.test_events import block_event
+from tests.test_events import block_event, chain_answer
 from tintype import Client, Error, SecretKey, Sender, Transfer, UndecidedError, closing, events, repeats, send_queue
 from tintype.node import Node
 
@@ -54,7 +54,7 @@ class Patient(unittest.TestCase):
         self.enterContext(mock.patch.multiple(events, SILENCE_SECONDS_MAX=FOR_EVER, RECONNECT_PAUSE_SECONDS=FOR_EVER))
         self.enterContext(mock.patch("tintype.node.CONNECT_SECONDS", FOR_EVER))
         self.enterContext(mock.patch("tintype.quiet.QUIET_SECONDS", FOR_EVER))
-        self.server = self.enterContext(RawNode())
+        self.server = self.enterContext(FakeNode())
 
 
 class Reads(Patient):
@@ -81,7 +81,7 @@ class Reads(Patient):
     def test_a_read_that_compares_nodes(self):
         with mock.patch("tintype.choice.PROBE_SECONDS", FOR_EVER):
             self.server.answer = lambda *_: whole({})
-            silent = self.enterContext(RawNode())
+            silent = self.enterContext(FakeNode())
             read = in_thread((client := Client(self.server.url, silent.url, unverified=True)).parameters)
             silent.held()
             self.assert_closed(client, read)
@@ -131,7 +131,7 @@ class Paying(Patient):
         del self.chain.nodes[1:]
         self.is_held = lambda path: "wait=" in path
         self.server.answer = lambda path, body: (
-            None if self.is_held(path) else whole(*self.chain.nodes[0].request(path, body or None)[::-1])
+            None if self.is_held(path) else whole(*self.chain.nodes[0].request(path, body)[::-1])
         )
 
     def resume_chain(self):

@@ -5,10 +5,11 @@ import subprocess
 import unittest
 from pathlib import Path
 
+from harness.proxy import FakeNode
+
 import tintype
 from tintype import Client, CreateSpace, InputError, NotVerifiedError, Put, RefusedError, Sender
 
-from .proxy import Proxy
 from .testnet import PACKAGE, Testnet
 
 
@@ -22,7 +23,7 @@ class Programs(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         code = example("escrow")
-        cls.net = Testnet()
+        cls.net = Testnet("--validators", "1")
         cls.addClassCleanup(cls.net.stop)
         cls.client, cls.seller = cls.net.client(), cls.net.key("carol").address
         cls.alice = Sender(cls.client, cls.net.key("alice"))
@@ -42,8 +43,7 @@ class Programs(unittest.TestCase):
             self.assertIsNone(tintype.call_of(other))
 
     def lied_to(self, lie):
-        proxy = Proxy(self.net.urls[0])
-        self.addCleanup(proxy.stop)
+        proxy = self.enterContext(FakeNode(node=self.net.urls[0]))
 
         def change(path, answer):
             document = json.loads(answer[1])

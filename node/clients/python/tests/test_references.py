@@ -11,10 +11,11 @@ from functools import partial
 from types import SimpleNamespace
 from unittest import mock
 
+from harness.proxy import FakeNode
+
 import tintype
 from tintype import Client, RefusedError, SecretKey, Sender, Transfer
 
-from .proxy import Proxy
 from .testnet import PACKAGE, Testnet
 
 # Another worker takes the first nonce, and the app dies when a node has accepted the payment.
@@ -150,8 +151,7 @@ class References(Payments):
         self.assertEqual(next(self.client.history(account=self.key.address)).failure, "reference_used")
 
     def test_a_repeat_needs_no_block(self):
-        first, proxy = self.pay(), Proxy(self.net.urls[0])
-        self.addCleanup(proxy.stop)
+        first, proxy = self.pay(), self.enterContext(FakeNode(node=self.net.urls[0]))
         pruned = 410, json.dumps({"error": {"code": "pruned"}}).encode()
         proxy.change = lambda path, answer: pruned if re.match("/v1/(blocks|transactions)", path) else answer
         again = self.pay(Sender(Client(proxy.url, trust=self.net.genesis), self.key))

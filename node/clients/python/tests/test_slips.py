@@ -8,7 +8,8 @@ import unittest
 from datetime import timedelta
 from unittest import mock
 
-from tests.proxy import Proxy
+from harness.proxy import FakeNode
+
 from tests.testnet import Testnet
 from tintype import (
     ActAs,
@@ -64,8 +65,9 @@ class SlipsTest(unittest.TestCase):
         Sender(cls.testnet.client(), cls.alice).send(CreateSpace("notes"))
 
     def setUp(self):
-        self.proxy = Proxy(self.url)
-        self.addCleanup(self.proxy.stop)
+        self.proxy = self.enterContext(FakeNode(node=self.url, prefix="/ledger"))
+        # As people copy it from the explorer.
+        self.proxy.url = f"{self.proxy.address}/ledger/#explorer"
 
     def sender(self, client, **options):
         sender = Sender(client, self.alice, **options)
@@ -239,9 +241,9 @@ class SlipsTest(unittest.TestCase):
                     return with_fields(answer, status="pending", height=None)
                 return left.pop()(answer)
 
-            self.proxy.change, self.proxy.posted = change, []
+            self.proxy.change, self.proxy.requests = change, []
             self.assertEqual(self.sender(Client(self.proxy.url)).send(self.pay).status, "committed")
-            self.assertEqual((left, len(set(self.proxy.posted))), ([], 1))
+            self.assertEqual((left, len({one.body for one in self.proxy.requests if one.body})), ([], 1))
         self.assertEqual(self.balance(), before + 2)
 
     def test_what_stays_unclear_names_its_id(self):

@@ -8,11 +8,12 @@ from datetime import UTC, datetime, timedelta, timezone
 from pathlib import Path
 from unittest import mock
 
+from harness.proxy import FakeNode
+
 import tintype
 from tintype import Client, CreateSpace, Delete, InputError, Movement, NotVerifiedError, ProvenParts, Put, Sender
 from tintype.moments import end_ms
 
-from .proxy import Proxy
 from .testnet import Testnet
 
 LARGE = 2**60 + 1
@@ -41,8 +42,7 @@ class Statements(unittest.TestCase):
 
     def behind_proxy(self, change, *others):
         """A client of a node whose documents `change` edits."""
-        proxy = Proxy(self.net.urls[0])
-        self.addCleanup(proxy.stop)
+        proxy = self.enterContext(FakeNode(node=self.net.urls[0]))
 
         def edit(path, answer):
             document = json.loads(answer[1])

@@ -11,11 +11,11 @@ import unittest
 from unittest import mock
 
 from harness.program import TIMEOUT_SECONDS
+from harness.proxy import HEAD, FakeNode, event, whole
 
 from tests.fake_chain import GENESIS, FakeChain
-from tests.raw_node import HEAD, RawNode, chain_answer, event, whole
 from tests.test_closing import FOR_EVER, in_thread
-from tests.test_events import block_event
+from tests.test_events import block_event, chain_answer
 from tintype import Client, Error, SecretKey, Sender, Transfer, UnreachableError, events, send_loop
 from tintype.node import Node
 
@@ -25,7 +25,7 @@ class BrokenAnswers(unittest.TestCase):
         chunked = b'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n8\r\n{"a": 1}\r\n'
         refusal = whole({"error": {"code": "not_found"}}, 404)
         answers = (whole({"a": 1}), HEAD + b'{"a": 1}', chunked, refusal)
-        server = self.enterContext(RawNode())
+        server = self.enterContext(FakeNode())
         for answer in answers:
             for end in range(len(answer)):
                 server.answer = lambda *_, part=answer[:end]: part
@@ -36,12 +36,12 @@ class BrokenAnswers(unittest.TestCase):
         chain, seen = FakeChain(key := SecretKey.create(), seed=0, fault_rate=0), set()
 
         def answer(path, body):
-            status, document = chain.nodes[0].request(path, body or None)
+            status, document = chain.nodes[0].request(path, body)
             is_first, _ = path not in seen, seen.add(path)
             return whole(document, status)[: -5 if is_first else None]
 
         del chain.nodes[1:]
-        payment, server = Transfer(SecretKey.create().address, 5), self.enterContext(RawNode(answer))
+        payment, server = Transfer(SecretKey.create().address, 5), self.enterContext(FakeNode(answer))
         with Client(server.url, trust=GENESIS) as client, mock.patch.object(send_loop, "PAUSE_SECONDS", 0):
             self.assertTrue(Sender(client, key).send(payment).verified)
         self.assertEqual(chain.operations(), [payment])
@@ -69,7 +69,7 @@ def gzipped(body, status=200):
 
 class CompressedAnswers(unittest.TestCase):
     def setUp(self):
-        self.server = self.enterContext(RawNode())
+        self.server = self.enterContext(FakeNode())
 
     def request(self, answer, body=None):
         self.server.answer = lambda *_: answer
@@ -79,12 +79,12 @@ class CompressedAnswers(unittest.TestCase):
         for status, body in ((200, None), (200, b"posted"), (404, None)):
             for answer in gzipped(gzip.compress(b'{"a": 1}'), status):
                 self.assertEqual(self.request(answer, body), (status, {"a": 1}))
-                self.assertIn(b"accept-encoding: gzip", self.server.headers)
+                self.assertEqual(self.server.requests[-1].headers["accept-encoding"], "gzip")
 
     def test_a_stream_does_not_request_it(self):
         self.server.answer = lambda *_: HEAD + b": alive\n"
         self.assertEqual(list(Node(self.server.url).lines("/", TIMEOUT_SECONDS)), [": alive"])
-        self.assertIn(b"accept-encoding: identity", self.server.headers)
+        self.assertEqual(self.server.requests[-1].headers["accept-encoding"], "identity")
 
     @mock.patch("tintype.node.ANSWER_BYTES_MAX", 100_000)
     def test_the_limit_applies_after_decompression(self):
@@ -111,7 +111,7 @@ class Streams(unittest.TestCase):
     def node(self, *answers):
         """Gives these answers to the requests for events, and repeats the last."""
         streams = itertools.chain(answers, itertools.repeat(answers[-1]))
-        return self.enterContext(RawNode(lambda path, _: chain_answer(path) or next(streams))).url
+        return self.enterContext(FakeNode(lambda path, _: chain_answer(path) or next(streams))).url
 
     def first(self, *urls):
         with Client(*urls) as client:
@@ -175,10 +175,10 @@ class PrivateAuthority(unittest.TestCase):
             subprocess.run(["cat", *(f"{name}.pem" for name in chain)], cwd=self.folder, stdout=file, check=True)
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(file.name, f"{self.folder}/{chain[0]}.key")
-        server = RawNode(lambda *_: whole({"a": 1}))
+        server = FakeNode(lambda *_: whole({"a": 1}))
         server.socket = context.wrap_socket(server.socket, server_side=True)
         with mock.patch.dict(os.environ, TINTYPE_CA_FILE=ca_file and f"{self.folder}/{ca_file}"):
-            return self.enterContext(server), Client(f"https://{server.url}")
+            return self.enterContext(server), Client(f"https://{server.address}")
 
     def get(self, *chain, **options):
         return self.serve(*chain, **options)[1].nodes[0].get("/")
