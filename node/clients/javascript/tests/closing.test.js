@@ -3,11 +3,10 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { getEventListeners, once } from 'node:events';
-import { createServer } from 'node:http';
 import { after, before, test } from 'node:test';
 import { promisify } from 'node:util';
 import { Client, formatAddress, Key } from '../src/index.js';
-import { interceptFetch, listen } from './faults.js';
+import { forward, interceptFetch, serve } from './fake-node.js';
 import { startTestnet } from './testnet.js';
 
 /** Only a hang reaches this limit. */
@@ -52,10 +51,8 @@ test('Node.js exits after a timeout, although the node stays silent', async (t) 
     globalThis.fetch = (target, options) => (options.body && timeOut(), realFetch(target, options));
     const error = await new Client(url, { trust }).sender(key).send({ kind: 'transfer', to: key.address, amount: 0 }, { timeout_ms: 54_321 }).catch((error) => error);
     console.log(error.code, error.details.status);`;
-  const relay = createServer(async ({ method, url }, response) => {
-    if (method === 'GET') response.end(await (await fetch(testnet.urls[0] + url)).text());
-  });
-  const words = ['--input-type=module', '--eval', app, `http://127.0.0.1:${await listen(t, relay)}`, testnet.genesis, alice.seed];
+  const relay = await serve(t, ({ method, url }, response) => method === 'GET' && forward(testnet.urls[0] + url, {}, response));
+  const words = ['--input-type=module', '--eval', app, relay, testnet.genesis, alice.seed];
   assert.equal((await promisify(execFile)(process.execPath, words, { timeout: EXIT_MS })).stdout, 'timeout unknown\n');
 });
 
@@ -102,10 +99,10 @@ test('a closed client ends its calls, and a reference stays undecided', async (t
 });
 
 test('a closed client ends its reads, and their connections', async (t) => {
-  const server = createServer();
-  const client = new Client(`http://127.0.0.1:${await listen(t, server)}`, { trust: testnet.genesis });
+  const { promise: isAsked, resolve } = Promise.withResolvers();
+  const client = new Client(await serve(t, (_, response) => resolve(response)), { trust: testnet.genesis });
   const read = assert.rejects(client.account(alice.address), { code: 'closed' });
-  const [, response] = await once(server, 'request');
+  const response = await isAsked;
   await Promise.all([once(response, 'close'), client[Symbol.asyncDispose](), read]);
   await assert.rejects(client.block(), { code: 'closed' });
 });

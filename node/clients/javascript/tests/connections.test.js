@@ -10,7 +10,7 @@ import { setDefaultCACertificates } from 'node:tls';
 import { gzipSync } from 'node:zlib';
 import { ANSWER_BYTES_MAX, request } from '../src/http.js';
 import { Client } from '../src/index.js';
-import { listen } from './faults.js';
+import { listen, serveBytes } from './fake-node.js';
 
 test('a read does not use the connection on which a node has fallen silent', async (t) => {
   const words = 'req -x509 -newkey ed25519 -nodes -subj /CN=node -addext subjectAltName=IP:127.0.0.1 -keyout - -out -';
@@ -51,8 +51,7 @@ const BROKEN = {
 for (const [name, text] of Object.entries(BROKEN)) {
   test(`a response that breaks off ${name} counts as lost`, async (t) => {
     const answers = [text, '200 OK\r\nConnection: close\r\n\r\n7'];
-    const server = createServer((socket) => socket.once('data', () => socket.end(`HTTP/1.1 ${answers.shift() ?? text}`)));
-    const node = `http://127.0.0.1:${await listen(t, server)}`;
+    const node = await serveBytes(t, () => `HTTP/1.1 ${answers.shift() ?? text}`);
     assert.equal(await new Client(node).get('/v1/status'), 7);
     await assert.rejects(new Client(node).get('/v1/status'), { code: 'unreachable' });
     await assert.rejects(request(node, '/v1/transactions', []), { code: 'unreachable' });
@@ -60,10 +59,9 @@ for (const [name, text] of Object.entries(BROKEN)) {
 }
 
 /** A server that sends the same compressed response to each request. */
-async function gzipNode(t, head, body) {
+function gzipNode(t, head, body) {
   const response = Buffer.concat([Buffer.from(`HTTP/1.1 ${head}\r\nContent-Type: application/json\r\nContent-Encoding: gzip\r\nConnection: close\r\n\r\n`), body]);
-  const server = createServer((socket) => socket.once('data', () => socket.end(response)));
-  return `http://127.0.0.1:${await listen(t, server)}`;
+  return serveBytes(t, () => response);
 }
 
 test('a compressed answer is read, and counts as lost if it breaks off or is damaged', async (t) => {

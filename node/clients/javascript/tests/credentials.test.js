@@ -8,7 +8,7 @@ import { FOR_SENDERS } from '../src/evidence.js';
 import { hash, Tag } from '../src/hash.js';
 import { actionOf, Client, formatAddress, formatPublicKey, Key } from '../src/index.js';
 import { usesPrograms } from '../src/meaning.js';
-import { interceptFetch } from './faults.js';
+import { interceptFetch } from './fake-node.js';
 
 const [ROME, OSLO] = ['http://localhost:1', 'http://localhost:2/chain'];
 const SECRET = 'tttok_secret';

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { Client, verifyAnswer } from '../src/index.js';
-import { alterAnswers, interceptFetch } from './faults.js';
+import { alterAnswers, interceptFetch } from './fake-node.js';
 import { startTestnet } from './testnet.js';
 
 const HOUR_MS = 3_600_000;

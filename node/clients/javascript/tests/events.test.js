@@ -2,10 +2,9 @@
 
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { createServer } from 'node:http';
 import { test } from 'node:test';
 import { Client } from '../src/index.js';
-import { interceptFetch, listen } from './faults.js';
+import { interceptFetch, serve } from './fake-node.js';
 
 /** The highest block that any node has sent. */
 let reached = 0;
@@ -15,16 +14,15 @@ let reached = 0;
  * @param {import('node:test').TestContext} t
  * @param {(from: number, response: import('node:http').ServerResponse, query: URLSearchParams) => void} stream
  */
-async function startNode(t, stream) {
+function startNode(t, stream) {
   t.after(() => (reached = 0));
-  const server = createServer((request, response) => {
+  return serve(t, (request, response) => {
     const url = new URL(request.url ?? '', 'http://node');
     if (url.pathname.startsWith('/v1/light')) return response.end(JSON.stringify({ header: {}, certificate: { block: HASH } }));
     if (url.pathname === '/v1/status') return response.end(JSON.stringify({ height: Math.max(100, reached), block_hash: HASH, block_time: Date.now() }));
     response.flushHeaders();
     stream(Number(url.searchParams.get('from')), response, url.searchParams);
   });
-  return `http://127.0.0.1:${await listen(t, server)}`;
 }
 
 const HASH = 'ab'.repeat(32);

@@ -8,13 +8,13 @@ import { after, before, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { Client } from '../src/index.js';
-import { interceptFetch } from './faults.js';
+import { interceptFetch } from './fake-node.js';
 import { startTestnet } from './testnet.js';
 
 /** @type {Awaited<ReturnType<typeof startTestnet>>} */
 let testnet;
 
-before(async () => (testnet = await startTestnet()));
+before(async () => (testnet = await startTestnet('--validators', '1')));
 after(() => testnet?.stop());
 
 const example = (/** @type {string} */ name) => new URL(`../examples/${name}`, import.meta.url);

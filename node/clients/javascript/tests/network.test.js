@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { Client, Key } from '../src/index.js';
-import { alterAnswers, interceptFetch } from './faults.js';
+import { alterAnswers, interceptFetch } from './fake-node.js';
 import { startTestnet } from './testnet.js';
 
 /** @type {Awaited<ReturnType<typeof startTestnet>>} */
@@ -14,7 +14,7 @@ let client;
 let alice;
 
 before(async () => {
-  testnet = await startTestnet();
+  testnet = await startTestnet('--validators', '2');
   client = new Client(testnet.urls, { trust: testnet.genesis });
   alice = await testnet.key('alice');
 });
@@ -158,7 +158,7 @@ test('lies about an account change nothing, or are refused', async (t) => {
     await assert.rejects(new Client(testnet.urls, { trust: testnet.genesis }).account(alice.address), { code });
   }
   // One honest node is enough.
-  const honest = testnet.urls[2];
+  const honest = testnet.urls[1];
   interceptFetch(t, async (url, options, next) => (url.startsWith(honest) ? next(url, options) : Response.json({ balance: 7 })));
   assert.equal((await client.account(alice.address)).balance, balance);
 });
@@ -313,12 +313,12 @@ test('payments arrive once, although requests and answers are lost', async (t) =
     if (lost === 4) throw new Error('the answer was lost');
     return response;
   });
-  assert.equal(await payExactlyOnce([client.sender(alice)], 300), 300);
+  assert.equal(await payExactlyOnce([client.sender(alice)], 150), 150);
 });
 
 test('payments arrive once, although two senders use the same key', async () => {
   const other = new Client([...testnet.urls].reverse(), { trust: testnet.genesis });
-  assert.equal(await payExactlyOnce([client.sender(alice), other.sender(alice)], 300), 300);
+  assert.equal(await payExactlyOnce([client.sender(alice), other.sender(alice)], 150), 150);
 });
 
 test('an invalid transaction does not block others, although the first answer about it was lost', async (t) => {

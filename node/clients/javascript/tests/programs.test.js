@@ -6,14 +6,14 @@ import { parseJson } from '../src/http.js';
 import { callOf, Client, programAddress } from '../src/index.js';
 import { actionOf, isSent, roleOf } from '../src/meaning.js';
 import { example } from './example.js';
-import { alterAnswers, alterEvents } from './faults.js';
+import { alterAnswers, alterEvents } from './fake-node.js';
 import { startTestnet } from './testnet.js';
 
 let testnet, client, alice, seller, opened, shown, released;
 
 before(async () => {
   const code = await example('escrow');
-  testnet = await startTestnet();
+  testnet = await startTestnet('--validators', '1');
   client = new Client(testnet.urls, { trust: testnet.genesis });
   alice = client.sender(await testnet.key('alice'));
   seller = (await testnet.key('carol')).address;

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { Client, Key } from '../src/index.js';
-import { alterAnswers, alterEvents, interceptFetch } from './faults.js';
+import { alterAnswers, alterEvents, interceptFetch } from './fake-node.js';
 import { startTestnet } from './testnet.js';
 
 /** The tests answer for this node. */

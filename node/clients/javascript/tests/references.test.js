@@ -7,7 +7,7 @@ import { readFile } from 'node:fs/promises';
 import { after, before, test } from 'node:test';
 import { FOR_SENDERS } from '../src/evidence.js';
 import { Client, formatAddress, Key, Sender, TintypeError } from '../src/index.js';
-import { alterAnswers, interceptFetch } from './faults.js';
+import { alterAnswers, interceptFetch } from './fake-node.js';
 import { startTestnet } from './testnet.js';
 
 const [RECIPE] = (await readFile(new URL('../README.md', import.meta.url), 'utf8')).match(/async function pay.*?^}/ms);

@@ -10,7 +10,7 @@ import { hash, Tag } from '../src/hash.js';
 import { Client, formatAddress, formatPublicKey, Key, parseAddress } from '../src/index.js';
 import { Notes } from '../src/notes.js';
 import { Payment } from '../src/payment.js';
-import { interceptFetch } from './faults.js';
+import { interceptFetch } from './fake-node.js';
 import { startTestnet } from './testnet.js';
 
 /** @type {Awaited<ReturnType<typeof startTestnet>>} */

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { after, before, test } from 'node:test';
 import { FOR_SENDERS } from '../src/evidence.js';
 import { Client, Key } from '../src/index.js';
-import { interceptFetch } from './faults.js';
+import { interceptFetch } from './fake-node.js';
 import { startTestnet } from './testnet.js';
 
 /** @type {Awaited<ReturnType<typeof startTestnet>>} */

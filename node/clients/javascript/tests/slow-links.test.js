@@ -6,7 +6,7 @@ import { Evidence, FOR_SENDERS } from '../src/evidence.js';
 import { hash, Tag } from '../src/hash.js';
 import { request } from '../src/http.js';
 import { Client, Key } from '../src/index.js';
-import { interceptFetch } from './faults.js';
+import { interceptFetch } from './fake-node.js';
 
 /** Returns a function that lets milliseconds pass. */
 function simulateTime(t) {

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { after, before, test } from 'node:test';
 import { Client, Key } from '../src/index.js';
 import { endOf } from '../src/statement.js';
-import { alterAnswers, interceptFetch } from './faults.js';
+import { alterAnswers, interceptFetch } from './fake-node.js';
 import { startTestnet } from './testnet.js';
 
 const LARGE = 2n ** 60n + 1n;

@@ -1,12 +1,10 @@
 // A client behind proxies that fail, with nodes that lag, and on a chain that goes back.
 
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
-import { createServer } from 'node:http';
 import { after, before, test } from 'node:test';
 import { request } from '../src/http.js';
 import { Client, formatAddress, formatPublicKey, Key } from '../src/index.js';
-import { alterAnswers, interceptFetch } from './faults.js';
+import { alterAnswers, interceptFetch, serve } from './fake-node.js';
 import { startTestnet } from './testnet.js';
 
 /** @type {Awaited<ReturnType<typeof startTestnet>>} */
@@ -27,10 +25,7 @@ const error = (code, status, more) => Response.json({ error: { code, message: co
 
 test('a read is repeated once if the node closes the connection', async (t) => {
   let requests = 0;
-  const server = createServer(({ socket }, response) => (++requests < 4 ? socket.end() : response.end('{"height":7}')));
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  t.after(() => server.close());
-  const url = `http://127.0.0.1:${/** @type {any} */ (server.address()).port}`;
+  const url = await serve(t, ({ socket }, response) => (++requests < 4 ? socket.end() : response.end('{"height":7}')));
   await assert.rejects(request(url, '/v1/status'), { code: 'unreachable' });
   assert.deepEqual(await request(url, '/v1/status'), { height: 7 });
 });

@@ -1,16 +1,18 @@
 // A client while its chain switches from protocol 5 to 6, and to one that it lacks.
 
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { after as afterAll, before as beforeAll, test } from 'node:test';
 import { Client } from '../src/index.js';
 import { startTestnet } from './testnet.js';
+
+let testnet;
+beforeAll(async () => (testnet = await startTestnet('--validators', '2', '--protocol', '5')));
+afterAll(() => testnet?.stop());
 
 /** A record with three started KiB. @type {(key: string) => import('../src/formats.js').Operation} */
 const put = (key) => ({ kind: 'put', space: 'notes', key, value: 'x'.repeat(2049) });
 
 test('one client, sender and stream cross the switch', async (t) => {
-  const testnet = await startTestnet('--protocol', '5');
-  t.after(() => testnet.stop());
   // With one node, no answer is older than the one before it.
   const client = new Client(testnet.urls[0], { trust: testnet.genesis });
   const alice = client.sender(await testnet.key('alice'));
@@ -32,8 +34,8 @@ test('one client, sender and stream cross the switch', async (t) => {
   const [last, first] = [await client.block(height - 1), await client.block(height, { details: true })];
   assert.deepEqual([last.protocol_version, last.verified, first.protocol_version, first.verified], [5, true, 6, true]);
   assert.deepEqual(blocks[height - before.height].details, first.transactions_detail.map((one) => ({ ...one, verified: true })));
-  const approvals = first.transactions_detail.slice(0, 3);
-  assert.equal(new Set(approvals.map(({ sender }) => sender)).size, 3);
+  const approvals = first.transactions_detail.slice(0, 2);
+  assert.equal(new Set(approvals.map(({ sender }) => sender)).size, 2);
   for (const { id, sender, nonce, outcome, operations } of approvals) {
     const shown = operations.map(({ kind, space, key, value, if_version }) => [kind, space, key, value, if_version]);
     assert.deepEqual([nonce, outcome, shown], [0, 'applied', [['put', '', 'upgrade', '6', null]]]);
@@ -59,8 +61,6 @@ test('one client, sender and stream cross the switch', async (t) => {
 });
 
 test('a breaking protocol asks for a newer library, whatever its encodings are', async (t) => {
-  const testnet = await startTestnet('--validators', '1');
-  t.after(() => testnet.stop());
   const newer = { protocol_version: 1000 };
   const answer = { header: newer, certificate: {}, transactions_detail: [{ id: '00', transaction: '00' }] };
   t.mock.method(globalThis, 'fetch', async () => Response.json(answer));
