@@ -1,34 +1,12 @@
-// A negative answer says what was looked up, where, and up to which block.
+// What no node has, or only some: a negative answer says what was looked up and where, and a
+// pending payment says who holds it.
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { alice, bob, open, search, shows, testnet, useTestnet } from './pages.js';
+import { alice, bob, client, open, search, shows, testnet, until, useTestnet, visit } from './pages.js';
 
-useTestnet();
-
-async function enter(page, label, text) {
-  await page.getByRole('textbox', { name: label }).fill(text);
-  await page.keyboard.press('Enter');
-}
-
-test('a paid reference is found after a wrong payer, and from the page of its payee', async (t) => {
-  const { id } = await alice.send({ kind: 'transfer', to: bob, amount: 7 }, { reference: '2027/INV-7' });
-  const page = await open(t, '');
-  await search(page, '2027/INV-7');
-  await enter(page, 'account that paid', 'Alicia');
-  await shows(page, 'No account is named “Alicia”', 'h1');
-  await enter(page, 'account that paid', 'carol');
-  await shows(page, /No payment by carol has the reference “2027\/INV-7”2027\/INV-7 is not among the references of carol, in the state of block \d+/);
-  await enter(page, 'account that paid', 'Alice');
-  await shows(page, id);
-
-  await Promise.all(Array.from({ length: 100 }, () => alice.send({ kind: 'transfer', to: bob, amount: 1 })));
-  await page.goto(`${testnet.url}/#/account/${bob}`);
-  await enter(page, 'Find a reference', '2027/INV-7');
-  await shows(page, 'Whether bob has received such a payment is unknown: only its newest 100 transactions were searched');
-  await page.getByRole('button', { name: 'Search further' }).click();
-  await shows(page, /bob was paid under the reference “2027\/INV-7”.*alice sent 7 to bob/s);
-});
+// A regular snapshot could close a picture before all nodes have reported.
+useTestnet('--snapshot-interval', '1000');
 
 test('a key is looked up in all spaces, and a lookup that fails is no absence', async (t) => {
   const spaces = Array.from({ length: 30 }, (_, index) => `space-${index}`);
@@ -45,10 +23,34 @@ test('a key is looked up in all spaces, and a lookup that fails is no absence', 
   await shows(page, /The search is incomplete.*a transaction with this id: unknown, because .*the disk has failed/s);
 });
 
+test('a picture shows what was in flight, as the nodes do', async (t) => {
+  await testnet.run('testnet', 'partition', 'node3');
+  t.after(() => testnet.run('testnet', 'heal'));
+  for (const from of ['carol', 'dave']) await testnet.run('tx', 'transfer', from, 'bob', '7', '--node', 'node3', '--no-wait');
+  const { height } = await testnet.run('snapshot', 'take', '--node', 'node0');
+  await testnet.run('testnet', 'heal');
+  const picture = () => client.get(`/v1/pictures/${height}`);
+  await until(async () => (await picture()).complete);
+  assert.deepEqual((await picture()).in_flight.map(({ transactions }) => transactions.length), [2, 2, 2]);
+
+  const page = await open(t, `/snapshot/${height}`);
+  await shows(page, 'proven', '.picture-card');
+  assert.deepEqual(await page.locator('.flight title').allTextContents(), Array(3).fill('2 transactions in flight'));
+  await shows(page, /as in the first block.*✓/s);
+});
+
+test('a pending payment shows which nodes hold it', async (t) => {
+  await testnet.run('testnet', 'partition', 'node0,node1', 'node2,node3');
+  t.after(() => testnet.run('testnet', 'heal'));
+  const { id } = await testnet.run('tx', 'transfer', 'carol', 'bob', '1', '--node', 'node0', '--no-wait');
+  const page = await visit(t, `/transaction/${id}`);
+  await shows(page, /hold it\s*node0 and node1\s*do not hold it\s*node2 and node3/, '.holders');
+});
+
 test('payments that only another node holds are listed, and that node is named when it fails', async (t) => {
   await testnet.run('testnet', 'partition', 'node3');
   const { id } = await testnet.run('tx', 'transfer', 'carol', 'bob', '31', '--reference', 'INV-P', '--node', 'node3', '--no-wait');
-  const account = await open(t, `/account/${bob}`);
+  const account = await visit(t, `/account/${bob}`);
   await shows(account, 'carol wants to send 31 to bob (reference “INV-P”) · only at node3', '.pending');
   const payment = await account.context().newPage();
   await payment.goto(`${testnet.url}/#/search/carol%2FINV-P`);

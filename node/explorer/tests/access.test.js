@@ -2,15 +2,13 @@
 
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import { request } from 'node:http';
-import { pipeline } from 'node:stream';
 import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { formatPublicKey, Key } from '../../clients/javascript/src/index.js';
+import { forward, serve } from '../../clients/javascript/tests/fake-node.js';
 import { PROGRAM } from '../../clients/javascript/tests/testnet.js';
 import { OTHER_HOST } from './browser.js';
 import { alterAnswers, bob, open, shows, testnet, useTestnet } from './pages.js';
-import { serve } from './proxy.js';
 
 useTestnet('--validators', '2', '--private');
 
@@ -19,15 +17,6 @@ const newToken = async (name, scope, node) => (await testnet.run('token', 'add',
 async function enter(page, url, token) {
   await page.getByLabel(`Token for ${url}`).fill(token);
   await page.keyboard.press('Enter');
-}
-
-function forward({ url }, headers, response) {
-  const outgoing = request(testnet.url + url, { headers }, (answer) => {
-    response.writeHead(answer.statusCode, answer.headers);
-    pipeline(answer, response, () => {});
-  });
-  outgoing.on('error', () => response.destroy()).end();
-  response.on('close', () => outgoing.destroy());
 }
 
 test('the page asks for the token of each node, and again when it is revoked', async (t) => {
@@ -87,8 +76,8 @@ test('over plain HTTP from another host, no token is sent until the person allow
   const proxy = await serve(t, (incoming, response) => {
     const { origin: _, host: __, ...headers } = incoming.headers;
     seen.add(headers['tintype-token']);
-    forward(incoming, headers, response);
-  });
+    forward(testnet.url + incoming.url, headers, response);
+  }, 'localhost');
   const [home, page] = [`http://${OTHER_HOST}:${new URL(proxy).port}`, await open(t, null)];
   await page.goto(`${home}/#chain=${testnet.chain}/token=${token}/nodes`);
   await enter(page, home, token);
@@ -106,8 +95,8 @@ test("a token works beside the browser's login at a proxy", async (t) => {
   const home = await serve(t, (incoming, response) => {
     const { origin: _, ...headers } = incoming.headers;
     if (headers.authorization !== login) return response.writeHead(401, { 'WWW-Authenticate': 'Basic' }).end();
-    forward(incoming, headers, response);
-  });
+    forward(testnet.url + incoming.url, headers, response);
+  }, 'localhost');
   const page = await open(t, null, { isAlone: true });
   await page.context().setHTTPCredentials({ username: 'app', password: 'word' });
   await page.goto(`${home}/#chain=${testnet.chain}/account/${bob}`);

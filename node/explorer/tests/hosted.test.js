@@ -4,24 +4,32 @@ import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { test } from 'node:test';
-import { alice, alterAnswers, bob, client, open, shows, testnet, useTestnet } from './pages.js';
-import { serve, startProxy } from './proxy.js';
+import { forward, serve } from '../../clients/javascript/tests/fake-node.js';
+import { alice, alterAnswers, bob, client, open, shows, testnet, until, useTestnet } from './pages.js';
 
 useTestnet('--validators', '1', '--keep-blocks', '8');
 
+/** The page of a testnet may ask any port of 127.0.0.1, but `localhost` only as a remote. */
+const serveByName = (t, answer) => serve(t, answer, 'localhost');
+
 test('the page works under a path prefix, and watches the remotes that allow it', async (t) => {
-  const home = await startProxy(t, testnet.nodes[0].http, '/tintype');
+  // This proxy does not add a missing last slash.
+  const proxy = await serveByName(t, ({ url, headers }, response) => {
+    if (url.startsWith('/tintype')) forward(testnet.nodes[0].http + url.slice('/tintype'.length), headers, response);
+    else response.writeHead(404).end();
+  });
+  const home = `${proxy}/tintype`;
   const status = { ...(await client.get('/v1/status')), public_key: '11'.repeat(32), version: '9.9.9' };
-  const rome = await serve(t, ({ url }, response) => {
+  const rome = await serveByName(t, ({ url }, response) => {
     response.setHeader('Access-Control-Allow-Origin', new URL(home).origin);
     response.writeHead(url === '/chain/v1/status' ? 200 : 404).end(JSON.stringify(status));
   });
-  const oslo = await serve(t, (_, response) => response.writeHead(403).end());
+  const oslo = await serveByName(t, (_, response) => response.writeHead(403).end());
   /** @type {(urls: Record<string, string>) => Promise<void>} */
   const setRemotes = async (urls) => {
     const remotes = Object.entries(urls).map(([name, url]) => ({ name, url }));
     await writeFile(join(testnet.dir, 'node0', 'remotes.json'), JSON.stringify({ remotes }));
-    while ((await client.get('/v1/network')).nodes.at(-1).name !== remotes.at(-1)?.name);
+    await until(async () => (await client.get('/v1/network')).nodes.at(-1).name === remotes.at(-1)?.name);
   };
   await setRemotes({ rome: `${rome}/chain`, oslo });
 
@@ -40,7 +48,7 @@ test('the page works under a path prefix, and watches the remotes that allow it'
   const other = await page.context().newPage();
   await other.goto(page.url());
   await shows(other, /^rome.*9\.9\.9$/, 'tr');
-  await setRemotes({ bern: await serve(t, (_, response) => response.end()) });
+  await setRemotes({ bern: await serveByName(t, (_, response) => response.end()) });
   for (const tab of [page, other]) await shows(tab, /bern at \S+ answers, but does not allow this page/);
   assert.doesNotMatch(await page.locator('main').innerText(), /rome|oslo|down/);
 

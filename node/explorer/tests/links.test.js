@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { client, newestPicture, open, shows, testnet, useTestnet } from './pages.js';
+import { shows, testnet, until, useTestnet, visit } from './pages.js';
 
 useTestnet('--sentries');
 
@@ -22,11 +22,10 @@ const readDrawing = (page) =>
   });
 
 test('validators are linked only to their sentries, and votes take these links', async (t) => {
-  const page = await open(t, '');
+  const page = await visit(t, '');
   await page.locator('.network-graph .link').nth(9).waitFor({ state: 'attached' });
   let drawing;
-  do drawing = await readDrawing(page);
-  while (drawing.moves.length === 0);
+  await until(async () => (drawing = await readDrawing(page)).moves.length > 0);
   const numbers = [0, 1, 2, 3];
   const expected = numbers.flatMap((a) => [`node${a} node${a}-sentry`, ...numbers.slice(a + 1).map((b) => `node${a}-sentry node${b}-sentry`)]);
   assert.deepEqual(drawing.links.sort(), expected.sort());
@@ -34,7 +33,7 @@ test('validators are linked only to their sentries, and votes take these links',
 });
 
 test('a failed sentry is blamed for its validator, with the command that helps', async (t) => {
-  const page = await open(t, '');
+  const page = await visit(t, '');
   await shows(page, 'The chain is running', 'h1');
   for (const fault of ['kill', 'pause']) {
     await testnet.run('testnet', fault, 'node0-sentry');
@@ -44,20 +43,4 @@ test('a failed sentry is blamed for its validator, with the command that helps',
     await testnet.run(...(await advice.innerText()).split(' ').slice(1));
     await shows(page, /^The chain is running. It would survive/, 'h1');
   }
-});
-
-test('a follower that has left makes no picture incomplete, and its page leads to another node', async (t) => {
-  const { http } = await testnet.run('testnet', 'add', 'newcomer');
-  for (let height = 0; !height || (await client.get(`/v1/pictures/${height}`)).certified.reports.length < 9; ) height = await newestPicture(true);
-  const page = await open(t, null);
-  await page.goto(`${http}/#chain=${testnet.chain}`);
-  await shows(page, 'All nodes agree');
-
-  await testnet.run('testnet', 'remove', 'newcomer');
-  await shows(page, /The node of this page does not answer.*run, but no longer allow this page/, '.title');
-  await page.getByRole('link', { name: 'Open the page of node0' }).click();
-  await shows(page, 'The chain is running', 'h1');
-
-  await page.goto(`${testnet.url}/#/snapshot/${await newestPicture(true)}`);
-  await shows(page, /was pending\. This is without followers that have left: tt1\w+\./);
 });

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Key } from '../../clients/javascript/src/index.js';
-import { alice, alterAnswers, client, open, openAnew, shows, testnet, useTestnet } from './pages.js';
+import { alice, alterAnswers, client, go, open, openAnew, shows, testnet, useTestnet } from './pages.js';
 
 useTestnet('--validators', '1');
 
@@ -17,7 +17,7 @@ test('a transaction and the collector of its fee list their movements, or what t
   for (const words of ['transfer of 1,234 from alice to tt1', 'deposit of 1 from alice', `fee of ${fee} from alice to dave`]) await shows(page, words, 'li');
   await page.getByRole('link', { name: 'not verified', exact: true }).waitFor();
 
-  await openAnew(page, `/account/${dave}`);
+  await go(page, `/account/${dave}`);
   const rows = page.getByRole('table', { name: 'Movements' }).getByRole('row');
   await shows(page, `fee of ${fee} from alice to dave+${fee}`, 'tr');
   const next = await pay();
@@ -26,7 +26,7 @@ test('a transaction and the collector of its fee list their movements, or what t
   const { time } = await client.block(height);
   const when = `time[datetime="${new Date(time).toISOString()}"]`;
   await rows.last().locator(when).waitFor();
-  await openAnew(page, `/account/${'ab'.repeat(32)}`);
+  await go(page, `/account/${'ab'.repeat(32)}`);
   await page.getByRole('table', { name: 'Transactions' }).locator(when).waitFor();
 
   await alterAnswers(page, (answer, { pathname, searchParams }) => {
@@ -40,6 +40,6 @@ test('a transaction and the collector of its fee list their movements, or what t
   await openAnew(page, `/account/${dave}`);
   await shows(page, `The node lacks the movements of the blocks 1 to ${height - 1}.`);
   await shows(page, '<b>gift</b> of', 'tr');
-  await openAnew(page, `/transaction/${id}`);
+  await go(page, `/transaction/${id}`);
   await shows(page, 'The node does not know the movements of this transaction.');
 });

@@ -4,9 +4,12 @@ import assert from 'node:assert/strict';
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { after, before } from 'node:test';
+import { setTimeout as pause } from 'node:timers/promises';
 import { Client, Key } from '../../clients/javascript/src/index.js';
 import { startBrowser, WAIT_MAX_MS } from './browser.js';
 import { startTestnet } from './testnet.js';
+
+const POLL_MS = 50;
 
 const browser = await startBrowser();
 
@@ -33,6 +36,19 @@ export function useTestnet(...flags) {
   });
 }
 
+/** The tab of `visit`. @type {import('playwright-core').Page | undefined} */
+let sharedTab;
+/** The errors of pages since the last test. @type {Error[]} */
+const errors = [];
+
+async function newProfile(isAlone = false) {
+  const context = await browser.newContext({ reducedMotion: 'reduce' });
+  context.setDefaultTimeout(WAIT_MAX_MS);
+  if (isAlone) await context.addInitScript(() => Reflect.deleteProperty(globalThis, 'SharedWorker'));
+  const page = await context.newPage();
+  return page.on('pageerror', (error) => errors.push(error));
+}
+
 /**
  * Opens a page in a new profile. Each error of the page fails the test.
  * @param {import('node:test').TestContext} t
@@ -40,21 +56,41 @@ export function useTestnet(...flags) {
  * @param {{ isAlone?: boolean }} [options] `isAlone` keeps all requests in the page, so that a test can change the answers
  */
 export async function open(t, address, { isAlone = false } = {}) {
-  const context = await browser.newContext({ reducedMotion: 'reduce' });
-  context.setDefaultTimeout(WAIT_MAX_MS);
-  if (isAlone) await context.addInitScript(() => Reflect.deleteProperty(globalThis, 'SharedWorker'));
-  const page = await context.newPage();
+  // An open tab keeps asking the nodes.
+  await sharedTab?.context().close();
+  sharedTab = undefined;
+  const page = await newProfile(isAlone);
   t.after(async () => {
     // Some answers may still be on their way to `alterAnswers`.
     await page.unrouteAll({ behavior: 'ignoreErrors' });
-    await context.close();
+    await page.context().close();
+    assert.deepEqual(errors.splice(0), []);
   });
-  /** @type {Error[]} */
-  const errors = [];
-  page.on('pageerror', (error) => errors.push(error));
-  t.after(() => assert.deepEqual(errors, []));
   if (address !== null) await page.goto(`${testnet.url}/#${address}`);
   return page;
+}
+
+/**
+ * Shows an address in a tab that knows the chain's id, and that consecutive tests share. This saves
+ * most of a second of CPU time. A test that changes the tab or the answers needs `open`.
+ * @type {(t: import('node:test').TestContext, address: string) => Promise<import('playwright-core').Page>}
+ */
+export async function visit(t, address) {
+  t.after(() => assert.deepEqual(errors.splice(0), []));
+  if (sharedTab) await go(sharedTab, address);
+  else {
+    sharedTab = await newProfile();
+    await sharedTab.goto(`${testnet.url}/#chain=${testnet.chain}${address}`);
+  }
+  return sharedTab;
+}
+
+/** Shows another address without loading the page again. @type {(page: import('playwright-core').Page, address: string) => Promise<void>} */
+export async function go(page, address) {
+  // A view stays until the next one has loaded, and a test must not find its text there.
+  await page.goto(`${testnet.url}/#/nowhere`);
+  await shows(page, 'There is no such page', 'h1');
+  await page.goto(`${testnet.url}/#${address}`);
 }
 
 /** Opens another address so that everything is read again. @type {(page: import('playwright-core').Page, address: string) => Promise<void>} */
@@ -91,6 +127,14 @@ export async function alterAnswers(page, lie) {
   });
 }
 
+/** The rows of a table. `getByRole` is slow among hundreds of them. @type {(page: import('playwright-core').Page, name: string) => import('playwright-core').Locator} */
+export const rowsOf = (page, name) => page.locator(`table[aria-label="${name}"] tr`);
+
+/** Waits for a condition. @type {(isTrue: () => Promise<unknown>) => Promise<void>} */
+export async function until(isTrue) {
+  for (const deadline = Date.now() + WAIT_MAX_MS; !(await isTrue()); await pause(POLL_MS)) assert.ok(Date.now() < deadline, `never true: ${isTrue}`);
+}
+
 /** The height of the newest picture, or of one that is taken now. @type {(isNew?: boolean) => Promise<number>} */
 export async function newestPicture(isNew = false) {
   // Before the first one, the nodes answer with an error.
@@ -102,10 +146,8 @@ export async function newestPicture(isNew = false) {
   const before = await newest();
   if (before > 0 && !isNew) return before;
   await alice.send({ kind: 'take_snapshot' });
-  for (;;) {
-    const height = await newest();
-    if (height > before) return height;
-  }
+  await until(async () => (await newest()) > before);
+  return newest();
 }
 
 /** Types a query into the search, and sends it. @type {(page: import('playwright-core').Page, query: string) => Promise<void>} */
@@ -120,3 +162,6 @@ export async function reconfigure(name, change) {
   await writeFile(file, change(await readFile(file, 'utf8')));
   await testnet.run('testnet', 'restart', name);
 }
+
+/** Sets the pause between the empty blocks of a single validator. @param {number} ms */
+export const setIdleInterval = (ms) => reconfigure('node0', (text) => text.replace(/^idle_block_interval_ms = \d+/m, `idle_block_interval_ms = ${ms}`));

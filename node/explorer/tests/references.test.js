@@ -2,7 +2,7 @@
 
 import { test } from 'node:test';
 import { REFERENCES_SPACE } from '../../clients/javascript/src/meaning.js';
-import { alice, bob, client, newestPicture, open, openAnew, shows, testnet, useTestnet } from './pages.js';
+import { alice, bob, client, go, newestPicture, open, shows, testnet, useTestnet } from './pages.js';
 
 useTestnet('--validators', '2');
 
@@ -29,7 +29,7 @@ test('an open page learns the unit, and shows memos and references as text', asy
     [`/record/${REFERENCES_SPACE}/${encodeURIComponent(`${sender}/<i>7`)}`, applied],
     [`/snapshot/${await newestPicture(true)}`, /all deposits0\.01 EUR.*as in the first block[\d,.]+ EUR ✓/],
   ]) {
-    await openAnew(page, address);
+    await go(page, address);
     for (const text of texts) await shows(page, text);
   }
 });

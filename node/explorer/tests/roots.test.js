@@ -1,47 +1,14 @@
-// The pages of snapshots and nodes, saved proofs, and the search for roots and references.
+// The pages of snapshots and nodes, and saved proofs.
 
 import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { test } from 'node:test';
-import { alice, bob, client, open, openAnew, search, shows, testnet, useTestnet } from './pages.js';
+import { alice, bob, go, open, openAnew, search, shows, testnet, useTestnet } from './pages.js';
 
-useTestnet('--entries', '20000');
+// The tests take the snapshots that they need.
+useTestnet('--entries', '20000', '--snapshot-interval', '1000');
 
 const row = (page, name) => page.locator('dl div').filter({ has: page.getByText(name, { exact: true }) }).locator('dd');
-
-test('a snapshot shows its root, its holders and its changed chunks, and a new node displaces none', async (t) => {
-  await testnet.run('snapshot', 'take');
-  await alice.send({ kind: 'transfer', to: bob, amount: 1 });
-  const { height, root, chunks } = await testnet.run('snapshot', 'take');
-  const added = await testnet.run('testnet', 'add', 'newcomer', '--sync', 'snapshot');
-  t.after(() => testnet.run('testnet', 'remove', 'newcomer'));
-  await testnet.run('testnet', 'stop', 'node3');
-  t.after(() => testnet.run('testnet', 'start', 'node3'));
-
-  const page = await open(t, `/snapshot/${height}`);
-  await shows(page, root, '.root');
-  await shows(page, /certified by.*node\d.*node\d.*node\d/s, '.root');
-  await shows(page, /hold it and agree\s*node0, node1.*node2.*do not answer[^]*node3/s, '.holders');
-  await shows(page, /changed since the snapshot of block \d+/);
-  const changed = await page.locator('.chunk.changed').count();
-  assert.ok(changed > 0 && changed < chunks && (await page.locator('.chunk').count()) === chunks);
-  await shows(page, 'No transaction was pending.');
-  assert.equal(await page.locator('.picture').count(), 0);
-
-  await page.getByRole('link', { name: 'node2' }).first().click();
-  await shows(page, /node2.*Validator with power 1.*agrees at \d+.*its root\s*[0-9a-f]{64}.*stored blocks\s*1 to.*Stored snapshots.*Peers/s);
-  await openAnew(page, '/node/newcomer');
-  await shows(page, `the snapshot of block ${added.origin.height}`);
-  await openAnew(page, '/node/node3');
-  await shows(page, 'does not answer this browser');
-  await openAnew(page, '');
-  await shows(page, 'newcomer', '.node');
-  for (const number of [0, 1, 2, 3]) await page.locator(`.node.color-${number}`).filter({ hasText: `${number}node${number}` }).waitFor();
-
-  await search(page, root);
-  await shows(page, /^Snapshot of block/, 'h1');
-  await shows(page, root, '.root');
-});
 
 test('a payment names its certifiers, and the page verifies the proof that it has saved', async (t) => {
   const { id } = await alice.send({ kind: 'transfer', to: bob, amount: 5 }, { reference: 'INV-7' });
@@ -75,27 +42,36 @@ test('a payment names its certifiers, and the page verifies the proof that it ha
   await shows(page, /no Web Crypto.*tintype verify answer FILE/s);
 });
 
-test('the search finds the root of a block, a reference of an account, and a new key', async (t) => {
-  const { id, height } = await alice.send({ kind: 'transfer', to: bob, amount: 6 }, { reference: 'INV-8' });
-  const { state_root } = await client.block(height);
-  await testnet.run('keys', 'add', 'erin');
-  await testnet.run('tx', 'transfer', 'bob', 'erin', '9');
-  const page = await open(t, '');
-  await shows(page, 'bob sent 9 to erin');
-  await search(page, state_root.slice(0, 12));
-  await row(page, 'state root').filter({ hasText: state_root }).waitFor();
-  await search(page, 'INV-8');
-  await page.getByRole('textbox', { name: /account that paid/ }).fill('alice');
-  await page.keyboard.press('Enter');
-  await row(page, 'id').filter({ hasText: id }).waitFor();
-  await search(page, 'bob/INV-8');
-  await shows(page, 'bob was paid under the reference “INV-8”', 'h1');
-});
+test('a snapshot shows its root, its holders and its changed chunks, and a new node displaces none', async (t) => {
+  await testnet.run('snapshot', 'take');
+  await alice.send({ kind: 'transfer', to: bob, amount: 1 });
+  const { height, root, chunks } = await testnet.run('snapshot', 'take');
+  const added = await testnet.run('testnet', 'add', 'newcomer', '--sync', 'snapshot');
+  t.after(() => testnet.run('testnet', 'remove', 'newcomer'));
+  await testnet.run('testnet', 'stop', 'node3');
+  t.after(() => testnet.run('testnet', 'start', 'node3'));
 
-test('a pending payment shows which nodes hold it', async (t) => {
-  await testnet.run('testnet', 'partition', 'node0,node1', 'node2,node3');
-  t.after(() => testnet.run('testnet', 'heal'));
-  const { id } = await testnet.run('tx', 'transfer', 'carol', 'bob', '1', '--node', 'node0', '--no-wait');
-  const page = await open(t, `/transaction/${id}`);
-  await shows(page, /hold it\s*node0 and node1\s*do not hold it\s*node2 and node3/, '.holders');
+  const page = await open(t, `/snapshot/${height}`);
+  await shows(page, root, '.root');
+  await shows(page, /certified by.*node\d.*node\d.*node\d/s, '.root');
+  await shows(page, /hold it and agree\s*node0, node1.*node2.*do not answer[^]*node3/s, '.holders');
+  await shows(page, /changed since the snapshot of block \d+/);
+  const changed = await page.locator('.chunk.changed').count();
+  assert.ok(changed > 0 && changed < chunks && (await page.locator('.chunk').count()) === chunks);
+  await shows(page, 'No transaction was pending.');
+  assert.equal(await page.locator('.picture').count(), 0);
+
+  await page.getByRole('link', { name: 'node2' }).first().click();
+  await shows(page, /node2.*Validator with power 1.*agrees at \d+.*its root\s*[0-9a-f]{64}.*stored blocks\s*1 to.*Stored snapshots.*Peers/s);
+  await go(page, '/node/newcomer');
+  await shows(page, `the snapshot of block ${added.origin.height}`);
+  await go(page, '/node/node3');
+  await shows(page, 'does not answer this browser');
+  await go(page, '');
+  await shows(page, 'newcomer', '.node');
+  for (const number of [0, 1, 2, 3]) await page.locator(`.node.color-${number}`).filter({ hasText: `${number}node${number}` }).waitFor();
+
+  await search(page, root);
+  await shows(page, /^Snapshot of block/, 'h1');
+  await shows(page, root, '.root');
 });

@@ -2,9 +2,8 @@
 
 import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
-import { createServer, request } from 'node:http';
-import { pipeline } from 'node:stream';
-import { pathToFileURL } from 'node:url';
+import { createServer } from 'node:http';
+import { forward } from '../../clients/javascript/tests/fake-node.js';
 
 const TYPES = { html: 'text/html; charset=utf-8', css: 'text/css', js: 'text/javascript', svg: 'image/svg+xml' };
 const [, SCRIPT] = /<script>(.*)<\/script>/.exec(await readFile(new URL('../index.html', import.meta.url), 'utf8')) ?? [];
@@ -16,13 +15,16 @@ const POLICY =
 /**
  * Starts the server. It passes requests for the API to the first node.
  * @param {{ http: string }[]} nodes can be filled later
- * @param {number} [port] any free one by default
+ * @param {{ port?: number, scripts?: Map<string, string> }} [options] `scripts` replace files, by their paths
  */
-export async function startServer(nodes, port = 0) {
+export async function startServer(nodes, { port = 0, scripts = new Map() } = {}) {
   const server = createServer(async (incoming, response) => {
     const path = new URL(incoming.url ?? '/', 'http://localhost').pathname;
     response.setHeader('Content-Security-Policy', POLICY);
-    if (path.startsWith('/v1/')) return forward(incoming, response, nodes[0].http);
+    // As if the page came from the node itself.
+    const { origin, host, ...headers } = incoming.headers;
+    if (path.startsWith('/v1/')) return forward(nodes[0].http + incoming.url, headers, response);
+    if (scripts.has(path)) return response.setHeader('Content-Type', TYPES.js).end(scripts.get(path));
     const file = path === '/' ? '../index.html' : `../..${path}`;
     if (!/^\/($|explorer\/|clients\/)/.test(path)) return response.writeHead(404).end();
     try {
@@ -39,20 +41,7 @@ export async function startServer(nodes, port = 0) {
   };
 }
 
-/** @type {(incoming: import('node:http').IncomingMessage, response: import('node:http').ServerResponse, node: string) => void} */
-function forward(incoming, response, node) {
-  const { origin, host, ...headers } = incoming.headers;
-  const outgoing = request(node + incoming.url, { headers }, (answer) => {
-    response.writeHead(answer.statusCode ?? 500, answer.headers);
-    // An error means that one side has gone.
-    pipeline(answer, response, () => {});
-  });
-  // As if the page came from the node itself: when that is down, nothing answers.
-  outgoing.on('error', () => response.destroy()).end();
-  response.on('close', () => outgoing.destroy());
-}
-
-if (import.meta.url === pathToFileURL(process.argv[1]).href) {
+if (import.meta.main) {
   const nodes = [{ http: process.argv[2] }];
-  console.log((await startServer(nodes, Number(process.env.PORT ?? 8123))).url);
+  console.log((await startServer(nodes, { port: Number(process.env.PORT ?? 8123) })).url);
 }

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { formatAddress, formatPublicKey } from '../../clients/javascript/src/index.js';
-import { alice, bob, client, open, search, shows, testnet, useTestnet } from './pages.js';
+import { alice, bob, client, open, search, shows, testnet, useTestnet, visit } from './pages.js';
 
 useTestnet('--validators', '1');
 
@@ -11,7 +11,7 @@ test('addresses and public keys are shown with checksums, and found in all forms
   const unnamed = 'c0ffee11'.padEnd(64, '0');
   const address = formatAddress(unnamed);
   await alice.send({ kind: 'transfer', to: address, amount: 5 });
-  const page = await open(t, `/account/${address}`);
+  const page = await visit(t, `/account/${address}`);
   await shows(page, address);
   await shows(page, `alice sent 5 to ${address.slice(0, 11)}`);
   for (const query of [address, address.toUpperCase(), address.slice(0, 11), `0x${unnamed.toUpperCase()}`]) {
@@ -38,7 +38,7 @@ test('records and spaces that are named with dots have pages', async (t) => {
     { kind: 'put', space: 'dots', key: '..', value: 'above' },
     { kind: 'put', space: '.', key: 'k', value: 'inside' },
   ]);
-  const page = await open(t, `chain=${testnet.chain}/space/dots`);
+  const page = await visit(t, '/space/dots');
   await page.getByRole('link', { name: '..', exact: true }).click();
   await shows(page, 'above', 'pre');
   await shows(page, /✓ verified here.*Who wrote it.*alice created/s);

@@ -4,9 +4,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { signedTransaction } from '../../clients/javascript/src/formats.js';
 import { hash, Tag } from '../../clients/javascript/src/hash.js';
-import { alice, alterAnswers, bob, client, newestPicture, open, openAnew, shows, testnet, useTestnet } from './pages.js';
+import { readReports } from '../lib/picture.js';
+import { alice, alterAnswers, bob, client, go, newestPicture, open, openAnew, rowsOf, shows, testnet, useTestnet, visit } from './pages.js';
 
-useTestnet();
+useTestnet('--validators', '2');
 
 test('the lights of the traffic demo are a map, now and at an earlier moment', async (t) => {
   const lights = ['A1 north-south', 'A1 east-west', 'B1 north-south', 'B1 east-west'];
@@ -15,7 +16,7 @@ test('the lights of the traffic demo are a map, now and at an earlier moment', a
   await alice.send([{ kind: 'create_space', space: 'demo', writers: [] }, ...red, put(lights[0], 'green until 1000000')]);
   const moment = await newestPicture(true);
   await alice.send(put(lights[0], 'red'));
-  const page = await open(t, '/space/demo');
+  const page = await visit(t, '/space/demo');
   await page.getByRole('img', { name: '0 of 4 lights are green' }).waitFor();
   await page.goto(`${testnet.url}/#/space/demo?at=${moment}`);
   await page.getByRole('img', { name: '1 of 4 lights are green' }).waitFor();
@@ -28,7 +29,7 @@ test('the lights of the traffic demo are a map, now and at an earlier moment', a
 test('a slider moves through the pictures of the whole system', async (t) => {
   await newestPicture(true);
   await newestPicture(true);
-  const page = await open(t, '/snapshots');
+  const page = await visit(t, '/snapshots');
   const slider = page.getByRole('slider');
   await slider.focus();
   await page.keyboard.press('ArrowLeft');
@@ -41,39 +42,10 @@ test('a slider moves through the pictures of the whole system', async (t) => {
   await shows(page, /pending/, '.timeline-card');
 });
 
-test('a picture is shown before any node has reported', async (t) => {
-  const page = await open(t, '/snapshots');
-  await shows(page, 'Pending at each snapshot');
-  // The reports come with the next block, which takes a second on an idle chain.
-  const height = await newestPicture(true);
-  await page.goto(`${testnet.url}/#/snapshot/${height}`);
-  await shows(page, `Snapshot of block ${height}`, 'h1');
-});
-
-test('a picture shows what was in flight, as the nodes do', async (t) => {
-  let busy;
-  // On a busy machine, the first load may end before a picture is complete.
-  for (let runs = 0; !busy && runs < 5; runs++) {
-    await testnet.run('bench', '--rate', '400', '--seconds', '3');
-    const { pictures } = await client.get('/v1/pictures');
-    for (const { height } of pictures.earlier) {
-      const picture = await client.get(`/v1/pictures/${height}`);
-      if (picture.complete && picture.waiting.length > (busy?.waiting.length ?? 0)) busy = picture;
-    }
-  }
-  assert.ok(busy, 'nothing waited at any height');
-  const page = await open(t, `/snapshot/${busy.height}`);
-  await shows(page, 'proven', '.picture-card');
-  const squares = await page.locator('.flight title').allTextContents();
-  await shows(page, /as in the first block.*✓/s);
-  const drawn = squares.map((text) => parseInt(text)).sort();
-  assert.deepEqual(drawn, busy.in_flight.map(({ transactions }) => transactions.length).sort());
-});
-
 test('each snapshot is listed with its time', async (t) => {
   const height = await newestPicture(true);
   const { header } = await client.get(`/v1/light/${height}`);
-  const page = await open(t, '/snapshots');
+  const page = await visit(t, '/snapshots');
   const time = page.locator(`[datetime="${new Date(header.time).toISOString()}"]`);
   await page.getByRole('row').filter({ has: time }).getByRole('link', { name: `${height}`, exact: true }).click();
   await shows(page, `Snapshot of block ${height}`, 'h1');
@@ -87,59 +59,16 @@ test('all changes between two snapshots are shown on demand', async (t) => {
     const put = (/** @type {any} */ _, /** @type {number} */ index) => ({ kind: 'put', space: 'many', key: `${batch}-${index}`, value: 'new' });
     await alice.send(Array.from({ length: 60 }, put));
   }
-  const page = await open(t, `/changes/${from}/${await newestPicture(true)}`);
+  const page = await visit(t, `/changes/${from}/${await newestPicture(true)}`);
   await shows(page, 'At least 2');
-  await page.getByRole('button', { name: 'Show more' }).click();
-  const rows = page.getByRole('table', { name: 'Entries' }).getByRole('row').filter({ hasText: 'many / ' });
+  await page.locator('button', { hasText: 'Show more' }).click();
+  const rows = rowsOf(page, 'Entries').filter({ hasText: 'many / ' });
   await rows.nth(299).waitFor();
-  await page.getByRole('button', { name: 'Show more' }).waitFor({ state: 'detached' });
-});
-
-test('a snapshot without a picture is on all pages', async (t) => {
-  await newestPicture(true);
-  const { pictures } = await client.get('/v1/pictures');
-  const heights = [...pictures.earlier, pictures.newest].map((/** @type {{ height: number }} */ one) => one.height);
-  let height = pictures.newest.height;
-  while (heights.includes(height)) height -= 1;
-  const { root } = await client.get(`/v1/roots/${height}`);
-  const page = await open(t, '/verification', { isAlone: true });
-  await alterAnswers(page, (answer, { pathname }) => {
-    if (pathname === '/v1/snapshots') answer.snapshots.push({ height, root, entries: 300_000, bytes: 48e6, new_bytes: 48e6 });
-  });
-  await openAnew(page, '');
-  await page.getByRole('link', { name: `node3 at block ${height}: agrees`, exact: true }).waitFor({ state: 'attached' });
-  await shows(page, 'All nodes agree with the certified state');
-  await openAnew(page, '/snapshots');
-  await page.locator('.timeline').getByRole('link', { name: new RegExp(`^block ${height} ·`), includeHidden: true }).waitFor({ state: 'attached' });
-  await openAnew(page, `/snapshot/${height}`);
-  await shows(page, 'There is no picture of what was pending then.');
-  await shows(page, '300,000');
-  await openAnew(page, '/snapshot/1');
-  await shows(page, 'There is no snapshot of block 1.');
-});
-
-test('a busy moment shows all transactions on demand, and which nodes had them', async (t) => {
-  const sent = await Promise.all(Array.from({ length: 35 }, (_, index) => alice.send({ kind: 'transfer', to: bob, amount: 100 + index })));
-  const height = await newestPicture(true);
-  const page = await open(t, '/verification', { isAlone: true });
-  // A page that cannot verify the reports shows what the node makes of them.
-  await page.addInitScript(() => Object.defineProperty(Crypto.prototype, 'subtle', { value: undefined }));
-  await alterAnswers(page, (answer, { pathname }) => {
-    if (pathname !== `/v1/pictures/${height}`) return;
-    const [from, ...others] = answer.parts.map((/** @type {{ node: string }} */ { node }) => node);
-    const in_flight = others.map((/** @type {string} */ to) => ({ from, to, transactions: [sent[0].id] }));
-    Object.assign(answer, { waiting: sent.map(({ id }) => id), in_flight });
-  });
-  await openAnew(page, `/snapshot/${height}`);
-  const rows = page.getByRole('table', { name: 'Transactions' }).getByRole('row');
-  await rows.filter({ hasText: /alice sent 100 to bob · only at node\d/ }).waitFor();
-  await page.getByRole('button', { name: 'Show more of 35' }).click();
-  await rows.nth(34).waitFor();
-  assert.equal(await rows.filter({ hasText: 'only at' }).count(), 1);
+  await page.locator('button', { hasText: 'Show more' }).waitFor({ state: 'detached' });
 });
 
 test('nothing is covered in the drawing of a busy moment, whatever its width', async (t) => {
-  const page = await open(t, '/verification');
+  const page = await visit(t, '/verification');
   for (const width of [390, 1280]) {
     await page.setViewportSize({ width, height: 800 });
     const covered = await page.evaluate(async () => {
@@ -183,6 +112,49 @@ test('nothing is covered in the drawing of a busy moment, whatever its width', a
   }
 });
 
+test('a snapshot without a picture is on all pages', async (t) => {
+  await newestPicture(true);
+  const { pictures } = await client.get('/v1/pictures');
+  const heights = [...pictures.earlier, pictures.newest].map((/** @type {{ height: number }} */ one) => one.height);
+  let height = pictures.newest.height;
+  while (heights.includes(height)) height -= 1;
+  const { root } = await client.get(`/v1/roots/${height}`);
+  const page = await open(t, null, { isAlone: true });
+  await alterAnswers(page, (answer, { pathname }) => {
+    if (pathname === '/v1/snapshots') answer.snapshots.push({ height, root, entries: 300_000, bytes: 48e6, new_bytes: 48e6 });
+  });
+  await openAnew(page, '');
+  await page.getByRole('link', { name: `node1 at block ${height}: agrees`, exact: true }).waitFor({ state: 'attached' });
+  await shows(page, 'All nodes agree with the certified state');
+  await go(page, '/snapshots');
+  await page.locator('.timeline').getByRole('link', { name: new RegExp(`^block ${height} ·`), includeHidden: true }).waitFor({ state: 'attached' });
+  await go(page, `/snapshot/${height}`);
+  await shows(page, 'There is no picture of what was pending then.');
+  await shows(page, '300,000');
+  await go(page, '/snapshot/1');
+  await shows(page, 'There is no snapshot of block 1.');
+});
+
+test('a busy moment shows all transactions on demand, and which nodes had them', async (t) => {
+  const sent = await Promise.all(Array.from({ length: 35 }, (_, index) => alice.send({ kind: 'transfer', to: bob, amount: 100 + index })));
+  const height = await newestPicture(true);
+  const page = await open(t, null, { isAlone: true });
+  // A page that cannot verify the reports shows what the node makes of them.
+  await page.addInitScript(() => Object.defineProperty(Crypto.prototype, 'subtle', { value: undefined }));
+  await alterAnswers(page, (answer, { pathname }) => {
+    if (pathname !== `/v1/pictures/${height}`) return;
+    const [from, ...others] = answer.parts.map((/** @type {{ node: string }} */ { node }) => node);
+    const in_flight = others.map((/** @type {string} */ to) => ({ from, to, transactions: [sent[0].id] }));
+    Object.assign(answer, { waiting: sent.map(({ id }) => id), in_flight });
+  });
+  await openAnew(page, `/snapshot/${height}`);
+  const rows = page.getByRole('table', { name: 'Transactions' }).getByRole('row');
+  await rows.filter({ hasText: /alice sent 100 to bob · only at node\d/ }).waitFor();
+  await page.getByRole('button', { name: 'Show more of 35' }).click();
+  await rows.nth(34).waitFor();
+  assert.equal(await rows.filter({ hasText: 'only at' }).count(), 1);
+});
+
 test('transactions that reports list only by prefix count once', async (t) => {
   const sent = await Promise.all([201, 202].map((amount) => alice.send({ kind: 'transfer', to: bob, amount })));
   const [full, prefixes] = [sent[0].id, sent.map(({ id }) => id.slice(0, 32))];
@@ -194,13 +166,12 @@ test('transactions that reports list only by prefix count once', async (t) => {
     const operations = [{ kind: 'report_waiting', height, page: 0, is_last: true, from_other_nodes: [], ...lists }];
     return signedTransaction.write({ chain: bob, public_key: bob, nonce: 0, last_valid: 0, operations, signature: bob + bob });
   });
-  const page = await open(t, '/verification', { isAlone: true });
   const ids = await Promise.all(reports.map((report) => hash(Tag.transactionId, report)));
   const certified = { reports: ids.map((id) => ({ node: id, is_validator: true, is_complete: true, pages: [id] })) };
-  const read = async ([path, ...given]) => (await import(path)).readReports(...given);
-  assert.deepEqual((await page.evaluate(read, ['/explorer/lib/picture.js', certified, reports])).waiting, [full, prefixes[1]]);
+  assert.deepEqual((await readReports(certified, reports)).waiting, [full, prefixes[1]]);
 
   // The state does not certify these reports, so only a page without cryptography shows them.
+  const page = await open(t, null, { isAlone: true });
   await page.addInitScript(() => Object.defineProperty(Crypto.prototype, 'subtle', { value: undefined }));
   await alterAnswers(page, (answer, { pathname, searchParams }) => {
     if (pathname !== `/v1/pictures/${height}`) return;
@@ -208,7 +179,29 @@ test('transactions that reports list only by prefix count once', async (t) => {
   });
   await openAnew(page, `/snapshot/${height}`);
   await shows(page, /2 transactions were pending.*alice sent 202 to bob/s);
-  await openAnew(page, '/snapshots');
+  await go(page, '/snapshots');
   const row = page.getByRole('row').filter({ has: page.getByRole('link', { name: `${height}`, exact: true }) });
   await row.getByRole('cell', { name: '2', exact: true }).waitFor();
+});
+
+test('without cryptography, the page works and says that nothing is verified', async (t) => {
+  const [from, to] = [await newestPicture(), await newestPicture(true)];
+  const page = await open(t, null, { isAlone: true });
+  await page.addInitScript(() => Object.defineProperty(Crypto.prototype, 'subtle', { value: undefined }));
+  for (const [address, title] of [
+    [`/account/${bob}`, 'bob'],
+    [`/changes/${from}/${to}`, `What changed between blocks ${from} and ${to}`],
+    [`/snapshot/${to}`, `Snapshot of block ${to}`],
+  ]) {
+    await page.goto(`${testnet.url}/#${address}`);
+    await shows(page, title, 'h1');
+    await shows(page, 'not verified');
+  }
+  await shows(page, 'not verified', '#trust');
+  await page.goto(`${testnet.url}/#/nodes`);
+  await shows(page, 'All nodes agree with each other, without a certificate.');
+  await page.locator('#trust a').click();
+  await shows(page, /ssh -L.*http:.*#chain=ID/s);
+  await openAnew(page, `chain=${testnet.chain}/verification`);
+  await shows(page, new RegExp(`ssh -L.*http:.*#chain=${testnet.chain}`, 's'));
 });

@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict';
 import { writeFile } from 'node:fs/promises';
 import { test } from 'node:test';
-import { alice, bob, client, newestPicture, open, search, shows, testnet, useTestnet } from './pages.js';
+import { alice, bob, client, newestPicture, open, rowsOf, shows, testnet, useTestnet } from './pages.js';
 
-useTestnet();
+useTestnet('--validators', '1');
 
 test('what was not found appears when it is there', async (t) => {
   const signed = await testnet.run('tx', 'transfer', 'carol', 'bob', '12', '--reference', 'INV-9', '--sign-only');
@@ -28,7 +28,7 @@ test('a long history takes a burst of payments without a gap', async (t) => {
   const pay = (from, length) => Promise.all(Array.from({ length }, (_, index) => alice.send({ kind: 'transfer', to, amount: from + index }, { newAddress: true })));
   await pay(1, 30);
   const page = await open(t, `/account/${to}`);
-  const rows = (name) => page.getByRole('table', { name }).getByRole('row');
+  const rows = (name) => rowsOf(page, name);
   await page.getByRole('button', { name: 'Show older ones' }).click();
   await rows('Transactions').nth(29).waitFor();
   await page.getByRole('link', { name: 'Blocks' }).click();
@@ -39,46 +39,12 @@ test('a long history takes a burst of payments without a gap', async (t) => {
   const amounts = (await rows('Transactions').allInnerTexts()).map((text) => Number(/sent (\d+)/.exec(text)[1]));
   assert.deepEqual(amounts.sort((a, b) => a - b), Array.from({ length: 330 }, (_, index) => index + 1));
 
+  const older = page.locator('button', { hasText: 'Show older movements' });
   for (const length of [125, 225, 325, 330]) {
-    await page.getByRole('button', { name: 'Show older movements' }).click();
+    await older.click();
     await rows('Movements').nth(length - 1).waitFor();
   }
-  await page.getByRole('button', { name: 'Show older movements' }).waitFor({ state: 'detached' });
-});
-
-test('the differences go when their node is repaired', async (t) => {
-  const page = await open(t, '');
-  await testnet.run('testnet', 'diverge', 'node1');
-  await page.getByRole('link', { name: 'See the entries that differ' }).click();
-  await shows(page, 'balance', 'td');
-  await testnet.run('testnet', 'restart', 'node1');
-  await shows(page, 'node1 agrees with the chain', 'h1');
-  assert.equal(await page.getByRole('table').count(), 0);
-});
-
-test('the page doubts a chain without a quorum before the nodes do, and a search is repeated on demand', async (t) => {
-  const page = await open(t, '', { isAlone: true });
-  // The nodes never notice the stall.
-  await page.route(`${testnet.url}/v1/status`, async (route) => unaware(route));
-  await page.route(`${testnet.nodes[1].http}/v1/status`, async (route) => unaware(route));
-  const { fault_tolerance } = await client.get('/v1/status');
-  async function unaware(route) {
-    const response = await route.fetch();
-    const calm = { absent_validators: [], fault_tolerance: { ...fault_tolerance, absent_power: 0, spare_power: 1 }, stands_still_seconds: null };
-    await route.fulfill({ response, json: { ...(await response.json()), ...calm } });
-  }
-  await shows(page, 'The chain is running', 'h1');
-  await testnet.run('testnet', 'pause', 'node2');
-  await testnet.run('testnet', 'kill', 'node3');
-  t.after(async () => {
-    await testnet.run('testnet', 'resume', 'node2');
-    await testnet.run('testnet', 'start', 'node3');
-  });
-  await shows(page, /The chain seems to be stalled.*node2 and node3 do not answer this page/, '.title');
-
-  await search(page, 'nothing');
-  await shows(page, 'Nothing was found', 'h1');
-  await Promise.all([page.waitForRequest('**/v1/spaces/*'), search(page, 'nothing')]);
+  await older.waitFor({ state: 'detached' });
 });
 
 test('after a rollback, the list of snapshots has the roots of the new history', async (t) => {

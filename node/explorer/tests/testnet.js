@@ -3,14 +3,16 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { startTestnet as startNodes } from '../../clients/javascript/tests/testnet.js';
+import { bundle } from './bundle.js';
 import { startServer } from './server.js';
 
 /** @param {string[]} flags further flags of `tintype testnet` */
 export async function startTestnet(...flags) {
   /** @type {{ name: string, http: string }[]} */
   const nodes = [];
-  const server = await startServer(nodes);
-  const testnet = await startNodes('--snapshot-interval', '10', '--allow-origin', server.url, ...flags).catch((error) => {
+  const server = await startServer(nodes, { scripts: bundle('/explorer/main.js', '/explorer/network/worker.js') });
+  const interval = flags.includes('--snapshot-interval') ? [] : ['--snapshot-interval', '10'];
+  const testnet = await startNodes(...interval, '--allow-origin', server.url, ...flags).catch((error) => {
     // A server that listens would keep the failed test from ending.
     server.stop();
     throw error;

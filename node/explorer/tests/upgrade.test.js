@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { alice, alterAnswers, bob, open, openAnew, shows, testnet, useTestnet } from './pages.js';
 
-useTestnet('--protocol', '5');
+useTestnet('--validators', '1', '--protocol', '5');
 
 test('an open page follows the switch, and verifies blocks on both sides', async (t) => {
   const page = await open(t, `chain=${testnet.chain}`);
