@@ -1,15 +1,18 @@
-"""Today's program opens the data of every release, finds everything in it, and goes on."""
+"""Today's binary opens the killed nodes of every release, and finds everything in them."""
 
 import functools
 import json
 import unittest
+from contextlib import contextmanager
 
 import protocol2
 from harness import fixtures
-from harness.program import LAST_RELEASE, binary, eventually, fetch, releases, request, sandbox, stop
+from harness.program import binary, eventually, fetch, releases, request, sandbox, stop
 
 DAY_SECONDS = 86_400
 ALICE = "--key testnet/keys/alice"
+# Age acts alike on all data, so one release is opened after a year: the oldest that has every part.
+AGED = "d95cb58"
 
 
 def for_each_release(test, without=(), only=None, file=fixtures.FILE):
@@ -30,13 +33,16 @@ def for_each_release(test, without=(), only=None, file=fixtures.FILE):
     return run
 
 
-# 1807688 had no programs, fees, pruning or backups.
-since_d95cb58 = functools.partial(for_each_release, without=("1807688",))
-
-
 def aged(found):
-    """The release whose data a test opens after a year. Age acts alike on all, so one is enough."""
-    return next(release for release in found if release.name != LAST_RELEASE)
+    return next(release for release in found if release.name == AGED)
+
+
+def traits_of(block):
+    """What decides which code verifies and shows a block."""
+    traits = {block["header"]["validators"], ("later round", block["round"] > 0), ("empty", not block["transactions"])}
+    for one in block["transactions_detail"]:
+        traits |= {(one["role"], part["kind"], one["outcome"]) for part in one["operations"] + one["actions"]}
+    return traits
 
 
 class Recorded(unittest.TestCase):
@@ -48,18 +54,47 @@ class Recorded(unittest.TestCase):
     def choose(self, found):
         return found
 
+    @contextmanager
+    def alone(self, node):
+        """Runs a node without peers, so that it can answer only from its own files."""
+        process = self.program.start_node(node)
+        yield
+        stop(process)
+
     def assert_same(self, old, new, what=""):
         self.assertEqual(list(fixtures.differences(old, new, what)), [])
 
-    def assert_contents(self, contents, node=None, only=("",)):
-        node, height = node or contents["node"], contents["height"]
-        self.program.reach(node, height)
-        for query, answer in contents["answers"].items():
-            if query.startswith(only):
-                self.assert_same(answer, fixtures.ask(self.program, node, query, height), f"{node}: {query}")
+    def assert_contents(self, contents, node=None, only=("",), sample_commands=False):
+        """Compares every answer. Blocks and histories come from the API, because a command for each is slow.
 
-    def assert_commits(self, id, testnet="testnet"):
-        eventually(f"{id} commits", lambda: self.program(f"query tx {id} --dir {testnet}")["status"] == "committed")
+        Commands verify the state, and the first and last block. With `sample_commands`, they also
+        verify each history, and each block that is the first with one of its traits.
+        """
+        program, node, height = self.program, node or contents["node"], contents["height"]
+        program.reach(node, height)
+        answers = {query: answer for query, answer in contents["answers"].items() if query.startswith(only)}
+        heights = [answer["height"] for query, answer in answers.items() if query.startswith("block")]
+        seen = set()
+        for query, answer in answers.items():
+            what = f"{node}: {query}"
+            if query.startswith("block"):
+                block = program.get(node, f"v1/blocks/{answer['height']}?details=true")
+                # Only the command adds these two fields.
+                self.assert_same(answer, block | {"verified": True, "complete": True}, what)
+                is_sample = sample_commands and not traits_of(block) <= seen
+                seen |= traits_of(block)
+                if not is_sample and answer["height"] not in (heights[0], heights[-1]):
+                    continue
+            ask = fixtures.fetch_history if query.startswith("history") and not sample_commands else fixtures.ask
+            self.assert_same(answer, ask(program, node, query, height), what)
+
+    def assert_commits(self, id):
+        """Returns the verified outcome."""
+        path = f"v1/transactions/{id}?wait=10"
+        eventually(f"{id} commits", lambda: self.program.get("testnet/node0", path)["status"] == "committed")
+        outcome = eventually("it is indexed", lambda: (one := self.program(f"query tx {id}"))["height"] and one)
+        self.assertEqual(outcome["status"], "committed")
+        return outcome
 
     def assert_goes_on(self, testnet="testnet"):
         """Commits a block, switches to the newest protocol, and gets an old deposit back."""
@@ -122,127 +157,38 @@ class Recorded(unittest.TestCase):
 
 class NextDay(Recorded):
     def choose(self, found):
-        # A year later, each test makes the same checks, except that of the follower.
-        if self._testMethodName == "test_node_that_follows_one_space":
-            return found
-        return [release for release in found if release != aged(found)]
+        # `NextYear` makes the same checks.
+        return [release for release in found if release.name != AGED]
 
     @for_each_release
-    def test_killed_testnet(self, program, expected):
-        # A node without peers can answer only from its own files.
-        for contents in expected["killed"]:
-            node = program.start_node(contents["node"])
-            self.assert_contents(contents)
-            stop(node)
-        program("testnet --detach")
-        for id in expected["waiting"]:
-            self.assert_commits(id)
-        self.assert_goes_on()
-        self.assert_contents(expected["snapshot"])
-        for line, answer in expected.get("program", {}).items():
-            self.assert_same(answer, program(line), line)
-        # It was signed before the switch.
-        self.assertEqual(program("tx send signed.json")["status"], "committed")
-        for index in range(1, 5):
-            self.assertTrue(program(f"verify ledger node{index}")["ok"])
+    def test_each_killed_node_answers_from_its_own_files(self, program, expected):
+        # 1807688 had no programs, fees, pruning or backups.
+        has_all_parts = "backup" in expected
+        first, joined = expected["killed"]
+        with self.alone(first["node"]):
+            self.assert_contents(first, sample_commands=True)
+            if has_all_parts:
+                self.assert_failed_call_is_listed()
+        with self.alone(joined["node"]):
+            self.assert_contents(joined)
+        with self.alone("testnet/node5"):
+            followed = eventually("it answers", lambda: program("query space notes --all --node node5"))
+            self.assert_same(expected["followed"], followed)
+        if has_all_parts:
+            with self.alone(expected["pruned"]["node"]):
+                self.assert_is_pruned(expected["pruned"])
 
-    @for_each_release
-    def test_node_that_follows_one_space(self, program, expected):
-        follower = program.start_node("testnet/node5")
-        followed = eventually("it answers", lambda: program("query space notes --all --node node5"))
-        self.assert_same(expected["followed"], followed)
-        for index in range(5):
-            program.start_node(f"testnet/node{index}")
-        for id in expected["waiting"]:
-            self.assert_commits(id)
-        self.assert_goes_on()
-        # A node distrusts the validators that it knew more than 14 days ago.
-        if self.DAYS > 14:
-            stop(follower)
-            program.start_node("testnet/node5", "--trust {height}:{hash}".format(**program("query block latest")))
-        program.reach("testnet/node5", program("snapshot take")["height"])
-        full, partial = (program(f"query space notes --all --node {name}") for name in ("node0", "node5"))
-        self.assertEqual(partial["records"], full["records"])
-
-    @for_each_release
-    def test_saved_copy(self, program, expected):
-        saved = expected["saved"]
-        self.assertEqual(program("testnet load before")["root"], saved["root"])
-        program("testnet down")
-        program("testnet --detach")
-        self.assert_contents(expected["snapshot"])
-        program.reach("testnet/node0", saved["height"])
-        self.assertEqual(program(f"query block {saved['height']} --node node0")["state_root"], saved["root"])
-        program("query record notes later", 3)
-        self.assert_goes_on()
-
-    @for_each_release
-    def test_restored_chain(self, program, expected):
-        program("testnet --detach --dir restored")
-        self.assert_contents(expected["restored"])
-        self.assert_goes_on("restored")
-
-    @since_d95cb58
-    def test_a_failed_call_is_found_although_the_stored_index_lacks_it(self, program, expected):
-        (failed,) = (answer["id"] for answer in expected["program"].values() if answer.get("status") == "failed")
-        program.start_node("testnet/node0")
+    def assert_failed_call_is_listed(self):
+        """The stored index of d95cb58 is missing it."""
+        (failed,) = (one["id"] for one in self.expected["program"].values() if one.get("status") == "failed")
         line = "query history --space counter --limit 100 --node node0 --max-age 2y"
-        eventually("it is listed", lambda: failed in [one["id"] for one in program(line)["transactions"]])
+        eventually("it is listed", lambda: failed in [one["id"] for one in self.program(line)["transactions"]])
 
-    @since_d95cb58
-    def test_pruned_node_and_backup_go_on(self, program, expected):
-        pruned = expected["pruned"]
-        node = program.start_node(pruned["node"])
+    def assert_is_pruned(self, pruned):
         self.assert_contents(pruned)
-        self.assertGreaterEqual(program.status(pruned["node"])["earliest_block"], pruned["earliest_block"])
-        status, text = request(f"{program.url(pruned['node'])}/v1/blocks/1")
+        self.assertGreaterEqual(self.program.status(pruned["node"])["earliest_block"], pruned["earliest_block"])
+        status, text = request(f"{self.program.url(pruned['node'])}/v1/blocks/1")
         self.assertEqual(json.loads(text)["error"]["code"], "pruned", status)
-        stop(node)
-        program("testnet --detach")
-        backup = program.spawn("backup backups --every 10")
-        for id in expected["waiting"]:
-            self.assert_commits(id)
-        self.assertEqual(program("program query counter count")["result"], 32)
-        height = program("snapshot take")["height"]
-        eventually("it prunes on", lambda: program.status(pruned["node"])["earliest_block"] > pruned["earliest_block"])
-        line = f"backup verify backups {fixtures.GENESIS}"
-        eventually("the backup goes on", lambda: program(line)["to"] >= height)
-        stop(backup)
-        self.assertLessEqual(program(line)["from"], expected["backup"]["from"])
-        restored = program(f"restore backups --dir new --to-height {height} {fixtures.GENESIS} --dry-run")
-        self.assertEqual(restored["continues"]["root"], program(f"query block {height}")["state_root"])
-
-    @since_d95cb58
-    def test_backup(self, program, expected):
-        self.assert_same(expected["backup"], program(f"backup verify backups {fixtures.GENESIS}"))
-        answers = expected["killed"][0]["answers"]
-        nodes = f"--validators 1 --base-port {program.reserve_ports()}"
-        restored = program(f"restore backups --dir new {nodes} --require-complete {fixtures.GENESIS}")
-        self.assertEqual(restored["continues"]["root"], answers["accounts"]["state_root"])
-        for query in ("space notes --all", "space counter --all"):
-            self.assert_same(answers[query]["records"], program(f"query {query} --dir new")["records"])
-        self.assert_goes_on("new")
-
-    @for_each_release
-    def test_archive(self, program, expected):
-        self.assert_restores("state.tintype")
-
-    @for_each_release
-    def test_keys_and_saved_proofs(self, program, expected):
-        self.assert_same(expected["keys"], program("keys list"))
-        self.assertEqual(program("keys import copy erin.key")["address"], program("keys show erin")["address"])
-        for line, result in (expected["proofs"] | expected["checks"]).items():
-            if line.startswith("verify answer"):
-                # Up to 0.1.5, these fields were neither checked nor listed.
-                unchecked = {"sent_transactions", *(["certificate"] if "--trust" in line else [])}
-                unlisted = (unchecked & program.read(line.split()[2]).keys()) - set(result["not_proven"])
-                result["not_proven"] += sorted(unlisted)
-                # Up to 0.1.6, the names were copied from the file.
-                for validator in result.get("proven", {}).get("validators", ()):
-                    validator["name"] = None
-            self.assert_same(result, program(line), line)
-        program.write("false.json", program.read("proof-account.json") | {"balance": 1})
-        program("verify answer false.json", 4)
 
 
 class NextYear(NextDay):

@@ -15,7 +15,7 @@ from itertools import islice
 from unittest import mock
 
 from harness import fixtures
-from harness.program import RELEASES, TIMEOUT_SECONDS, binary, eventually, fetch, sandbox
+from harness.program import RELEASES, TIMEOUT_SECONDS, binary, eventually, fetch, sandbox, stop
 from protocol2 import FULL_NODES, RELEASE
 
 from tintype import Approve, ChangeParameters, Client, Genesis, NotVerifiedError
@@ -102,14 +102,13 @@ class Migration(unittest.TestCase):
             _, found = program.run(f"query tx {one['id']} --dir {node}")
             self.assert_same(without(one, "elapsed_ms") | {"verified": True}, found)
 
-    def test_an_invited_node_gets_the_old_blocks(self):
+    def assert_an_invited_node_gets_the_old_blocks(self):
         program = self.program
-        program("migrate")
-        program("testnet --detach")
         program(f"join {program('invite')['invitation']} --dir lima --listen 127.0.0.1:0 --http 127.0.0.1:0")
-        program.start_node("lima")
+        lima = program.start_node("lima")
         self.assert_state("lima", self.old)
         self.assert_past("lima", self.old)
+        stop(lima)
 
     def test_a_testnet_keeps_everything_and_goes_on(self):
         program, old, before = self.program, self.old, self.files("testnet")
@@ -132,6 +131,7 @@ class Migration(unittest.TestCase):
         self.assertEqual(program("testnet --detach")["chain_id"], report["chain_id"])
         self.assert_state("testnet/node0", old)
         self.assert_past("testnet/node0", old)
+        self.assert_an_invited_node_gets_the_old_blocks()
         self.assert_same(old["keys"], program("keys list"))
         self.assertEqual(powers(program("query validators")), powers(old["answers"]["validators"]))
         self.assertEqual(program("query account alice")["name"], "alice")

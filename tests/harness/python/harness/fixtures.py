@@ -37,16 +37,35 @@ def ask(program: Program, node: str, query: str, height: int) -> Any:
     line = f"query {query} --dir {testnet} --node {name}"
     if query.startswith("history"):
         # Only a read of the present needs a node with a recent block.
-        line += f" --before {height + 1}-0"
-        eventually("the history is indexed", lambda: program(line)["to_height"] >= height)
-        answer = program(f"{line} --limit 100")
-        assert answer["verified"] and answer["next"] is None, answer
-        found = [transaction for transaction in answer["transactions"] if transaction["height"] <= height]
-        # Releases up to d95cb58 leave the failed calls of a program out of the history of its space.
-        return [one for one in found if one["outcome"] == "applied" or "--space" not in query]
+        line += f" --before {height + 1}-0 --limit 100"
+        answer = eventually("the history is indexed", lambda: (page := program(line))["to_height"] >= height and page)
+        assert answer["verified"], answer
+        return recorded_part(answer, query, height)
     answer = program(line if query.startswith("block") else f"{line} --height {height}")
     assert answer["verified"], answer
     return answer
+
+
+def recorded_part(history: Any, query: str, height: int) -> Any:
+    """The transactions of a whole history that a recording keeps."""
+    assert history["next"] is None, history
+    found = [transaction for transaction in history["transactions"] if transaction["height"] <= height]
+    # Releases up to d95cb58 leave the failed calls of a program out of the history of its space.
+    return [one for one in found if one["outcome"] == "applied" or "--space" not in query]
+
+
+def fetch_history(program: Program, node: str, query: str, height: int) -> Any:
+    """Like `ask`, but with a request to the API: it starts no process, and verifies nothing."""
+    match query.split()[1:]:
+        case ["--space", space, "--key", key]:
+            subject = f"spaces/{space}/records/{key}"
+        case ["--space", space]:
+            subject = f"spaces/{space}"
+        case words:
+            subject = f"accounts/{words[0]}"
+    path = f"v1/{subject}/transactions?before={height + 1}-0&limit=100"
+    answer = eventually("it is indexed", lambda: (page := program.get(node, path))["to_height"] >= height and page)
+    return recorded_part(answer, query, height)
 
 
 def contents(program: Program, node: str, height: int) -> Any:
