@@ -30,6 +30,11 @@ fn hoard(count: u64) -> tintype_sdk::Result<u64> {
 fn sums() {
     assert_eq!(tintype_sdk::testing::Chain::new().query("hoard", 2000).unwrap(), 1999 * 1000 - 45);
 }
+
+#[test]
+fn rounds_no_integer() {
+    assert!(tintype_sdk::json!(u128::MAX).to_string().ends_with("455"));
+}
 """
 
 
@@ -41,23 +46,34 @@ class Auction(Scene):
         program.binary = Path(shutil.copy(program.binary, program.folder / "tintype"))
         program.env["CARGO_TARGET_DIR"] = str(TARGET / "programs")
         program.timeout_seconds = BUILD_SECONDS_MAX
+        # With the compiler flags of the checkout, Cargo reuses what the example programs have compiled.
+        shutil.copytree(ROOT / ".cargo", program.folder / ".cargo")
         program("program new auction")
-        shutil.copy(program.folder / program("program build auction")["file"], program.folder / "counter.wasm")
+        cls.built = program("program build auction")
+        shutil.copy(program.folder / cls.built["file"], program.folder / "counter.wasm")
+        for line in ("init -q", "add .", "-c user.name=test -c user.email= commit -qm new"):
+            subprocess.run(["git", *line.split()], cwd=program.folder / "auction", check=True)
 
-    def start_testnet(self):
+    def start_testnet(self, options):
         """For one test only: idle nodes would take processor time from the builds of the others."""
         self.addCleanup(shutil.rmtree, self.program.folder / "testnet")
         self.addCleanup(self.program.stop_testnets)
-        return self.program.start_testnet("--snapshot-interval 20")
+        return self.program.start_testnet(options)
 
-    def write_and_test(self, source):
+    def assert_tests_pass(self, project, count, env=CARGO_ENV):
+        """Returns what Cargo has reported."""
+        done = subprocess.run(["cargo", "test"], cwd=project, env=env, capture_output=True, text=True)
+        self.assertIn(f"test result: ok. {count} passed", done.stdout, done.stderr[-3000:] + done.stdout)
+        self.assertEqual(done.returncode, 0, done.stderr[-3000:] + done.stdout)
+        return done.stderr
+
+    def write_and_test(self, source, count=1):
         project = self.program.folder / "auction"
         (project / "src/lib.rs").write_text(source)
-        done = subprocess.run(["cargo", "test"], cwd=project, env=CARGO_ENV, capture_output=True, text=True)
-        self.assertIn("test result: ok. 1 passed", done.stdout, done.stderr[-3000:] + done.stdout)
+        return self.assert_tests_pass(project, count)
 
     def test_the_new_project_is_a_counter(self):
-        self.start_testnet()
+        self.start_testnet("--validators 1")
         self.program("program deploy counter counter.wasm")
         tried = self.program("""program call counter add '{"by": 5}' --dry-run""")
         self.assertIn("counter/count", [change["key"] for change in tried["changes"]])
@@ -87,45 +103,37 @@ class Auction(Scene):
 
     def test_a_clone_passes_its_tests_and_has_the_same_hash_in_another_cargo_home(self):
         program, folder = self.program, self.program.folder
-        program("program new origin")
-        built = program("program build origin")
-        for line in ("init -q", "add .", "-c user.name=test -c user.email= commit -qm new", "clone -q . ../a/clone"):
-            subprocess.run(["git", *line.split()], cwd=folder / "origin", check=True)
+        clone = folder / "a/clone"
+        subprocess.run(["git", "clone", "-q", folder / "auction", clone], check=True)
+        self.assert_tests_pass(clone, 2, CARGO_ENV | {"PATH": f"{folder}:{os.environ['PATH']}"})
+        self.assertFalse((clone / ".tintype/engine/Cargo.lock").exists(), "the installed binary runs the chain")
         # The same downloads, under another path.
         home = folder / "home"
         home.symlink_to(os.environ.get("CARGO_HOME") or Path.home() / ".cargo")
         other = {"CARGO_HOME": str(home), "CARGO_TARGET_DIR": str(folder / "target"), "RUSTFLAGS": "-Copt-level=0"}
-        other["CARGO_PROFILE_RELEASE_OPT_LEVEL"] = "1"
-        variables = os.environ | other | {"PATH": f"{folder}:{os.environ['PATH']}"}
-        done = subprocess.run(["cargo", "test"], cwd=folder / "a/clone", env=variables, capture_output=True, text=True)
-        self.assertIn("test result: ok. 2 passed", done.stdout, done.stderr[-3000:] + done.stdout)
-        self.assertNotIn("wasmi", done.stderr, "the installed program runs the chain")
-        with mock.patch.dict(program.env, other):
-            self.assertEqual(program("program build a/clone")["code_hash"], built["code_hash"])
+        with mock.patch.dict(program.env, other, CARGO_PROFILE_RELEASE_OPT_LEVEL="1"):
+            self.assertEqual(program("program build a/clone")["code_hash"], self.built["code_hash"])
 
     def test_the_program_in_the_manual_passes_its_test(self):
         manual = (ROOT / "docs/guide/programs.md").read_text()
         self.write_and_test(re.search(r"```rust\n(.*?)```", manual, re.DOTALL)[1])
 
-    def test_tests_round_no_integer_and_need_no_installed_program(self):
-        self.program("program new alone")
-        project = self.program.folder / "alone"
-        with (project / "src/lib.rs").open("a") as source:
-            source.write('#[test] fn exact() { assert!(tintype_sdk::json!(u128::MAX).to_string().ends_with("455")); }')
-        # Now the SDK is of another version than any installed program.
-        with (project / ".tintype/engine/src/main.rs").open("a") as source:
-            source.write("\n")
-        done = subprocess.run(["cargo", "test"], cwd=project, env=CARGO_ENV, capture_output=True, text=True)
-        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
-        self.assertIn("Compiling tintype-engine", done.stderr)
-
-    def test_a_program_can_allocate_much(self):
-        self.write_and_test(HOARDER)
+    def test_tests_allocate_much_round_no_integer_and_need_no_installed_binary(self):
+        engine = self.program.folder / "auction/.tintype/engine"
+        # These versions of the dependencies are already compiled.
+        shutil.copy(ROOT / "ledger/programs/Cargo.lock", engine)
+        # The compiled SDK knows its folder, and Cargo would otherwise reuse that of the clone.
+        (engine.parent / "sdk/src/lib.rs").touch()
+        main = engine / "src/main.rs"
+        self.addCleanup(main.write_text, main.read_text())
+        # Now the SDK is of another version than any installed binary.
+        main.write_text(main.read_text() + "\n")
+        self.assertIn("Compiling tintype-engine", self.write_and_test(HOARDER, 2))
 
     def test_bids_count_once_while_a_node_dies_and_another_joins(self):
         program = self.program
         self.write_and_test(Path(__file__).with_name("auction.rs").read_text())
-        started = self.start_testnet()
+        started = self.start_testnet("--snapshot-interval 20")
         genesis = tintype.Genesis.load(program.folder / "testnet/genesis.json")
         client = tintype.Client(*(node["http"] for node in started["nodes"]), trust=genesis)
         program(f"program deploy auction {program('program build auction')['file']}")

@@ -13,7 +13,7 @@ from tintype import CreateSpace, Put, TakeSnapshot
 class Chains(Scene):
     def make_testnet(self, folder, options=""):
         self.addCleanup(self.program.run, f"testnet down --dir {folder}")
-        self.program.start_testnet(f"--dir {folder} {options}")
+        self.program.start_testnet(f"--dir {folder} --validators 1 {options}")
         return lambda line, exit_code=0: self.program(f"{line} --dir {folder}", exit_code)
 
     def test_a_release_that_waits_in_a_picture_is_paid_once_after_a_restore(self):
@@ -75,7 +75,7 @@ class Chains(Scene):
         self.assert_has(run("program query counter count"), result=4)
 
     def test_calls_that_wait_for_fuel_make_no_empty_blocks_and_do_not_expire(self):
-        run = self.make_testnet("burning", "--validators 1")
+        run = self.make_testnet("burning")
         key = tintype.SecretKey.load(self.program.folder / "burning/keys/dave")
         sender = tintype.Sender(tintype.Client(self.program.url("burning/node0")), key)
         first = sender.send(tintype.deploy("burner", BURNER)).height
@@ -87,7 +87,7 @@ class Chains(Scene):
         self.assertLess(max(one["height"] for one in last) - first, 30)
 
     def test_a_batch_deploys_and_a_program_is_listed_with_its_failed_calls(self):
-        run = self.make_testnet("listed", "--validators 1")
+        run = self.make_testnet("listed")
         (self.program.folder / "burner.wasm").write_bytes(BURNER)
         deploy = {"kind": "deploy", "program": "burner", "file": "burner.wasm"}
         self.program.write("deploy.json", [deploy, {"kind": "create_space", "space": "plain"}])
@@ -118,7 +118,7 @@ class Chains(Scene):
         self.assertEqual(tintype.call_of(event.details[0].transaction.operations[0]).arguments, 1)
 
     def test_the_slips_in_a_batch_are_named_before_its_new_accounts(self):
-        run = self.make_testnet("slips", "--validators 1")
+        run = self.make_testnet("slips")
         stranger = {"kind": "transfer", "to": "nobody", "amount": 1}
         for wrong, words in [
             ({"kind": "cal"}, 'no kind "cal"'),
@@ -136,7 +136,7 @@ class Chains(Scene):
         self.assertRegex(done.stderr, "^error: the transaction has 1000 operations")
 
     def test_records_come_in_the_order_of_their_keys(self):
-        run = self.make_testnet("ordered", "--validators 1")
+        run = self.make_testnet("ordered")
         keys = [f"{sensor}/{at:02}" for sensor in "ab" for at in range(15)]
         puts = [{"kind": "put", "space": "log", "key": key, "value": json.dumps(key)} for key in reversed(keys)]
         self.program.write("puts.json", [{"kind": "create_space", "space": "log", "writers": []}, *puts])
