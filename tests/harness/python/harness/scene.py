@@ -8,6 +8,7 @@ import io
 import json
 import os
 import queue
+import re
 import shutil
 import signal
 import subprocess
@@ -33,9 +34,13 @@ BATCH_BYTES = 400_000
 
 
 class Network:
-    """Nodes in folders of their names, with these voting powers. Nothing runs before `start`."""
+    """Nodes in folders of their names, with these voting powers. Nothing runs before `start`.
 
-    def __init__(self, program: Program, powers: dict[str, int], **parameters: int) -> None:
+    Each empty block costs every node processor time. So a test that waits for a timer of a node,
+    and not for blocks, should raise `idle_ms`.
+    """
+
+    def __init__(self, program: Program, powers: dict[str, int], idle_ms: int = 100, **parameters: int) -> None:
         self.program, self.genesis = program, f"{next(iter(powers))}.json"
         self.running: dict[str, subprocess.Popen[str]] = {}
         self.nonces: Counter[str] = Counter()
@@ -44,7 +49,7 @@ class Network:
             program(f"init --dir {node} {options}")
             self.keys[node] = SecretKey.load(program.folder / node / "key")
             program.configure(node, "keep = 3", "keep = 100")
-            hurry(program, node)
+            hurry(program, node, idle_ms)
         validators = " ".join(f"{node}={self.keys[node].public_key_bech32}" for node in powers if powers[node])
         accounts = " ".join(f"--account of-{name}={key.address_bech32}=1000000" for name, key in self.keys.items())
         program(f"genesis {validators} {accounts} {program.open_option()} --out {self.genesis}")
@@ -113,6 +118,16 @@ class Network:
     def commit(self, node: str, *transactions: Transaction) -> int:
         self.send(node, transactions)
         return max(self.block_of(node, tx) for tx in transactions)
+
+    def advance(self, node: str, blocks: int) -> int:
+        """Makes at least so many blocks without waiting for empty ones. Returns the last height."""
+        height = self.height(node)
+        goal = height + blocks
+        while height < goal:
+            tx = self.sign("dave", Transfer(self.keys["carol"].address, 1))
+            url = f"{self.program.url(node)}/v1/transactions?wait=5"
+            height = fetch(url, {"transaction": tx.encoded.hex()}).get("height") or self.block_of(node, tx)
+        return height
 
     def set_power(self, node: str, power: int, quorum: Sequence[str], via: str) -> None:
         """Approves a change, and waits until the height at which it would be in force."""
@@ -261,11 +276,20 @@ def addresses(program: Program, nodes: Sequence[str]) -> dict[str, str]:
     }
 
 
-def hurry(program: Program, node: str) -> None:
+def hurry(program: Program, node: str, idle_ms: int = 100) -> None:
     """Shortens the waits for empty blocks and for the turns of stopped validators."""
-    program.configure(node, "idle_block_interval_ms = 1000", "idle_block_interval_ms = 100")
+    program.configure(node, "idle_block_interval_ms = 1000", f"idle_block_interval_ms = {idle_ms}")
     program.configure(node, "propose_timeout_ms = 500", "propose_timeout_ms = 200")
     program.configure(node, "vote_timeout_ms = 300", "vote_timeout_ms = 100")
+
+
+def set_timing(program: Program, node: str, **settings_ms: int) -> None:
+    """Changes settings such as `idle_block_interval_ms`, which apply from the node's next start on."""
+    file = program.folder / node / "tintype.toml"
+    for name, ms in settings_ms.items():
+        text, count = re.subn(rf"(?m)^{name} = \d+$", f"{name} = {ms}", file.read_text())
+        assert count == 1, f"{file} lacks {name}"
+        file.write_text(text)
 
 
 def ids(transactions: Iterable[Transaction]) -> set[str]:
