@@ -10,7 +10,7 @@ import unittest
 from collections.abc import Callable
 from dataclasses import replace
 
-from harness.program import Program, request, text_of
+from harness.program import Program, request
 from harness.proxy import proxy
 from harness.scene import Scene
 
@@ -22,19 +22,16 @@ peak = resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss
 print(peak if sys.platform == "darwin" else peak * 1024, file=sys.stderr)
 sys.exit(code)
 """
-FILE_BYTES = 60_000_000
+# A text may have 8 MiB.
+TEXT_BYTES = 9_000_000
+# What a refusal may take besides two copies of the file, beyond the refusal of an empty one.
+SLACK_BYTES = 8_000_000
 
 
 def measured(program: Program, line: str) -> tuple[subprocess.CompletedProcess[bytes], int]:
     """Runs a command. Also returns the peak of its memory, in bytes."""
     done = replace(program, enter=lambda words: [sys.executable, "-c", MEASURE, *words]).execute(line)
     return done, int(done.stderr.split()[-1])
-
-
-def long_list(item: bytes) -> bytes:
-    """4 MB of this item, and then long texts, which an unoptimised binary reads much faster."""
-    texts = [b'"%s"' % (b"x" * 1_000_000)] * 56
-    return b"[%s]" % b",".join([item] * (4_000_000 // (len(item) + 1)) + texts)
 
 
 class WrongFiles(Scene):
@@ -46,28 +43,37 @@ class WrongFiles(Scene):
     def prepare(cls) -> None:
         cls.program("keys add alice")
 
-    def assert_cheap_refusal(self, content: bytes, codes: dict[str, str]) -> None:
-        (self.program.folder / "wrong.json").write_bytes(content)
+    def assert_cheap_refusal(self, content: bytes, codes: dict[str, str], reason: str = "") -> None:
+        file = self.program.folder / "wrong.json"
         for line, code in codes.items():
             with self.subTest(line, content=content[:40]):
+                file.write_bytes(b"")
+                _, base = measured(self.program, f"--json {line}")
+                file.write_bytes(content)
                 done, peak = measured(self.program, f"--json {line}")
-                self.assertLess(peak, 200_000_000)
+                self.assertLess(peak - base, 2 * len(content) + SLACK_BYTES)
                 self.assertLess(len(done.stdout), 2000)
-                self.assertEqual(json.loads(done.stdout)["error"]["code"], code, done.stdout)
+                error = json.loads(done.stdout)["error"]
+                self.assertEqual(error["code"], code, error)
+                self.assertIn(reason, error["message"])
 
     def test_a_large_file_is_refused_before_it_is_parsed(self) -> None:
-        text = b'"' + b"x" * FILE_BYTES + b'"'
         codes = {self.VERIFY: "bad_answer", self.BATCH: "too_large"}
-        self.assert_cheap_refusal(long_list(b"0"), codes)
-        self.assert_cheap_refusal(b'{"operations": %s}' % long_list(b'{"kind": "take_snapshot"}'), codes)
-        self.assert_cheap_refusal(b"[{%s: 1}]" % text, codes)
-        self.assert_cheap_refusal(b"{%s: 1}" % text, {self.GENESIS: "genesis_malformed", self.BATCH: "usage"})
-        details = b'{"transactions_detail": [%s0]}' % (b'{"":0},' * 400_000)
-        self.assert_cheap_refusal(details, {self.VERIFY: "bad_answer"})
-        self.assert_cheap_refusal(b"\xff" * FILE_BYTES, {self.VERIFY: "usage"})
+        # Each would take over 48 MiB as a tree.
+        self.assert_cheap_refusal(b"[%s0]" % (b"0," * 800_000), codes, "too many values")
+        operations = b'{"operations": [%s0]}' % (b'{"kind": "take_snapshot"},' * 80_000)
+        self.assert_cheap_refusal(operations, codes, "too many values")
+        details = b'{"transactions_detail": [%s0]}' % (b'{"":0},' * 80_000)
+        self.assert_cheap_refusal(details, {self.VERIFY: "bad_answer"}, "too many values")
+
+        text = b'"' + b"x" * TEXT_BYTES + b'"'
+        self.assert_cheap_refusal(b"[{%s: 1}]" % text, codes, "more than 8 MiB")
+        self.assert_cheap_refusal(b"{%s: 1}" % text, {self.GENESIS: "genesis_malformed"}, "more than 8 MiB")
+        self.assert_cheap_refusal(b"{%s: 1}" % text, {self.BATCH: "usage"})
+        self.assert_cheap_refusal(b"\xff" * TEXT_BYTES, {self.VERIFY: "usage"})
 
     def test_a_signed_transaction_needs_no_tree(self) -> None:
-        self.assert_cheap_refusal(b"[%s0]" % (b'{"":0},' * 700_000), {"tx send wrong.json": "usage"})
+        self.assert_cheap_refusal(b"[%s0]" % (b'{"":0},' * 200_000), {"tx send wrong.json": "usage"})
 
     def test_an_error_quotes_only_the_start_and_the_end_of_a_long_text(self) -> None:
         text = b'"' + b"x y " * 250_000 + b'"'
@@ -87,7 +93,7 @@ class DenseFiles(Scene):
         call = {"kind": "call", "program": "missing", "method": "m", "arguments": [{}] * 21_000}
         (program.folder / "dense.json").write_text(json.dumps([call] * 4, separators=(",", ":")))
         sign = "tx batch dense.json --from alice --sign-only --last-valid 9999 --nonce"
-        signed = [program(f"{sign} {nonce}")["transaction"] for nonce in range(4)]
+        signed = [program(f"{sign} {nonce}")["transaction"] for nonce in range(2)]
         url = program.url("testnet/node0")
         answers = json.loads(request(f"{url}/v1/transactions?wait=30", signed)[1])
         for height in {answer["height"] for answer in answers}:
@@ -96,7 +102,7 @@ class DenseFiles(Scene):
 
 
 class WholeSpaces(Scene):
-    RECORDS = 15_000
+    RECORDS = 8000
     ALL = "query space generated --all --dir net"
 
     @classmethod
@@ -116,14 +122,7 @@ class WholeSpaces(Scene):
                 keys = parse(done.stdout.decode())
                 self.assertEqual((done.returncode, len(set(keys))), (0, self.RECORDS))
                 self.assertTrue(keys == sorted(set(keys)))
-                self.assertLess(peak - base, 10_000_000)
-
-    def test_a_limit_and_a_direction_give_the_records_of_a_range(self) -> None:
-        for options in ("--limit 1500 --reverse", "--limit 1001 --from-key 8", "--limit 3 --reverse"):
-            whole = self.program(f"{self.ALL} {options}")
-            part = self.program(f"{self.ALL.replace('--all', '')} {options} --height {whole['height']}")
-            self.assertTrue(whole == part | {"complete": True}, options)
-        self.assertRegex(text_of(self.program, f"{self.ALL} --limit 1001"), r"(?s)records +1,001\n.*There are more")
+                self.assertLess(peak - base, 5_000_000)
 
     def test_a_false_page_leaves_no_records_behind(self) -> None:
         node = self.program.url("net/node0")
@@ -136,7 +135,7 @@ class WholeSpaces(Scene):
             return 200, json.dumps(page).encode()
 
         with proxy(node, change_later_pages) as url:
-            for line in (self.ALL, self.ALL.replace("--all", "--limit 3000")):
+            for line in (self.ALL, self.ALL.replace("--all", "--limit 1500")):
                 for form in ("", "--csv"):
                     done = self.program.execute(f"{line} --node {url} {form}")
                     self.assertEqual((done.returncode, len(done.stdout)), (4, 0), done.stderr)

@@ -59,7 +59,7 @@ CASES = {
     "snapshot_import": Case("snapshot import state.tintype disk/node", 6, ("node/snapshots/*",)),
     "program_new": Case("program new disk/counter", 5),
     "picture_drawing": Case("picture show {height} --svg disk/old.tintype"),
-    "man": Case("man disk/man", 4, ("man/*",)),
+    "man": Case("man disk/man", 2, ("man/*",)),
     "mirror": Case(f"mirror disk/new.db --once --allow-incomplete --from state.tintype {GENESIS}", 5, ("new.db*",)),
     "restore_member": Case(
         f"restore {LOST} --dir disk/new --label again --key disk/node/key --validator a={{key}}",

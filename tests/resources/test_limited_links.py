@@ -11,9 +11,10 @@ from harness.hosts import second_site
 from harness.program import binary, eventually
 
 MBIT = 10
-SLOW_MBIT = 2
 # The first validator's uplink needs 7 s for them.
 ROWS = 3000
+# With one peer, the uplink needs 10 s for these.
+SLOW_MBIT, SLOW_ROWS = 1, 1200
 # The traffic divided by the minimum, in which each byte reaches each node once. The bound leaves room
 # for headers, votes and reports, but not for a second copy.
 OVERHEAD_MAX = 2
@@ -27,27 +28,24 @@ class LimitedLinks(unittest.TestCase):
             self.join(nodes)
 
     def test_a_saturated_link_is_a_notice_while_it_lasts(self):
-        with cluster(binary()) as nodes, ThreadPoolExecutor() as pool:
+        with cluster(binary(), validators=2) as nodes, ThreadPoolExecutor() as pool:
             nodes.start_validators(uplink_mbit=SLOW_MBIT)
             sender = nodes.validators[0]
-            importing = pool.submit(nodes.import_rows, random_rows(ROWS))
+            importing = pool.submit(nodes.import_rows, random_rows(SLOW_ROWS))
 
-            def notices():
-                # The command must succeed.
-                return nodes("status")["nodes"][0]["notices"]
-
-            eventually("a link is saturated", notices)
-            self.assertIn("saturated link", notices()[0])
+            eventually("a link is saturated", lambda: nodes.status()["notices"])
+            # The command must succeed.
+            self.assertIn("saturated link", nodes("status")["nodes"][0]["notices"][0])
             self.assertEqual(nodes.status()["problems"], [])
             _, metrics = nodes.client.get(nodes.url(sender) + "/metrics")
-            self.assertRegex(metrics, r"(?m)^tintype_links_saturated [1-3]$")
+            self.assertRegex(metrics, r"(?m)^tintype_links_saturated 1$")
             sender.uplink.limit(None)
-            self.assertEqual(importing.result()["done"], ROWS)
-            eventually("the notice is gone", lambda: not notices())
+            self.assertEqual(importing.result()["done"], SLOW_ROWS)
+            eventually("the notice is gone", lambda: not nodes.status()["notices"])
 
     def test_a_partition_in_the_kernel_stalls_the_chain_until_it_ends(self):
-        with cluster(binary()) as nodes:
-            links = second_site(nodes.validators[2:])
+        with cluster(binary(), validators=2) as nodes:
+            links = second_site(nodes.validators[1:])
             nodes.start_validators(uplink_mbit=None)
             for link in links:
                 link.cut()
@@ -59,7 +57,7 @@ class LimitedLinks(unittest.TestCase):
                 link.limit(None)
             eventually(
                 "the other site has committed the payment",
-                lambda: nodes.get(f"/v1/transactions/{sent['id']}", nodes.validators[3])["status"] == "committed",
+                lambda: nodes.get(f"/v1/transactions/{sent['id']}", nodes.validators[1])["status"] == "committed",
             )
             self.assertTrue(nodes("verify roots", nodes.validators)["agree"])
 

@@ -5,14 +5,15 @@ import shutil
 import unittest
 from functools import partial
 
-from harness.program import binary, eventually, request, sandbox
-from harness.scene import Scene
+from harness.program import binary, eventually, fetch, request, sandbox, text_of
+from harness.scene import Network, Scene, set_timing
 
-from tintype import Put, SecretKey, Transaction
+from tintype import Approve, ChangeValidator, CreateSpace, Put, SecretKey, Transaction
 from tintype.entries import record_key
 
-# They take about 3 MB.
-ENTRIES, BUDGET = 10_000, "--state-memory 1MB"
+# They take about 1.5 MB.
+ENTRIES, BUDGET = 5000, "--state-memory 1MB"
+HOUR_MS = 3_600_000
 
 
 def metric(program, node, name):
@@ -32,7 +33,7 @@ class LargerThanMemory(Scene):
         cls.second = program("snapshot take")["height"]
 
     def assert_within_budget(self, node):
-        self.assertGreater(metric(self.program, node, "scratch_bytes"), 2_000_000)
+        self.assertGreater(metric(self.program, node, "scratch_bytes"), 1_000_000)
         self.assertLess(metric(self.program, node, "cache_bytes"), 1_000_000)
         self.assertEqual(metric(self.program, node, "pieces_borrowed_total"), 0)
 
@@ -71,25 +72,29 @@ class LargerThanMemory(Scene):
         self.assertEqual((cut["added"], cut["left_off"]), (whole["added"], len(whole["entries"]) - listed))
 
     def test_a_part_of_a_whole_space_is_what_the_sorted_keys_give(self):
-        for part in ("--limit 7", "--limit 7 --reverse", "--prefix key01", "--from-key 8 --limit 1500"):
-            with self.subTest(part):
-                line = f"query space generated {part} --height {self.second}"
-                self.assertEqual(self.program(f"{line} --all"), self.program(line) | {"complete": True})
+        space = f"query space generated --height {self.second}"
+        for part in ("--limit 3 --reverse", "--limit 1100 --reverse", "--prefix key01", "--from-key 8 --limit 1001"):
+            whole, found = self.program(f"{space} {part} --all"), self.program(f"{space} {part}")
+            self.assertTrue(whole == found | {"complete": True}, part)
+        self.assertRegex(text_of(self.program, f"{space} --all --limit 1001"), r"(?s)records +1,001\n.*There are more")
 
     def test_a_list_finds_its_few_records_among_many(self):
         self.program.write("more.json", [{"key": f"key{number:03}", "value": "new"} for number in range(100, 170)])
         line = "tx import generated more.json --key-column key --label more --from alice --dry-run"
         self.assertEqual(self.program(line)["summary"]["new_records"], 20)
 
+    def assert_serves(self, node):
+        self.assertEqual(self.query(f"record generated key007 --node {node}", "testnet")["value"], "value7")
+        self.assert_within_budget(f"testnet/{node}")
+
     def test_nodes_join_follow_a_space_and_start_again(self):
         for node, options in (("joined", "--sync snapshot"), ("follower", "--space generated")):
             self.program(f"testnet add {node} {options} {BUDGET}")
-            for _ in range(2):
-                self.assertEqual(self.query(f"record generated key007 --node {node}", "testnet")["value"], "value7")
-                self.assert_within_budget(f"testnet/{node}")
-                self.program(f"testnet kill {node}")
-                self.program(f"testnet start {node}")
-                eventually("it serves", lambda node=node: self.program(f"query space generated --node {node}"))
+            self.assert_serves(node)
+            self.program(f"testnet kill {node}")
+            self.program(f"testnet start {node}")
+            eventually("it serves", partial(self.program, f"query space generated --node {node}"))
+            self.assert_serves(node)
         log = self.program.folder / "testnet/joined/node.log"
         self.assertNotIn("filling the scratch file", log.read_text())
         self.program("testnet resync joined")
@@ -120,22 +125,28 @@ class LargerThanMemory(Scene):
 class BarelyFits(unittest.TestCase):
     def test_an_old_state_that_a_client_reads_moves_to_disk_if_the_budget_has_no_room(self):
         with sandbox(binary()) as program:
-            program.start_testnet(f"--validators 1 --entries {ENTRIES} --state-memory 36MB")
+            program.start_testnet(f"--validators 1 --entries {ENTRIES} --state-memory 18MB")
             program("testnet add roomy --sync blocks --state-memory 1GB")
-            height = program("tx put generated key old --from alice")["height"]
-            line = f"query space generated --all --height {height}"
+            old = program("tx put generated key old --from alice")
+            program.reach("testnet/roomy", old["height"])
+            line = f"query space generated --all --height {old['height']}"
             before = program(f"{line} --node node0")["records"]
-            eventually("it has the height", lambda: program(f"{line} --node roomy"))
+            # The first page makes a node keep the state.
+            program.get("testnet/roomy", f"v1/spaces/generated/records?limit=1&height={old['height']}")
             self.assertEqual(metric(program, "testnet/node0", "scratch_bytes"), 0)
-            program("tx put generated key new --from alice")
 
-            def after_more_blocks():
-                program("bench --seconds 1 --rate 500")
-                is_on_disk = metric(program, "testnet/node0", "scratch_bytes") > 2_000_000
-                return is_on_disk, [program(f"{line} --node {node}")["records"] for node in ("node0", "roomy")]
-
-            eventually("the old state is on disk", lambda: after_more_blocks()[0])
-            self.assertTrue(after_more_blocks()[1] == [before, before])
+            alice, chain = SecretKey.load(program.folder / "testnet/keys/alice"), program.status("testnet/node0")
+            url = f"{program.url('testnet/node0')}/v1/transactions?wait=30"
+            # A node keeps 64 recent states. The first blocks after the old one copy most of its tree.
+            for nonce in range(1, 85):
+                keys = [b"key", *(b"%d-%d" % (nonce, number) for number in range(60 if nonce < 15 else 0))]
+                puts = tuple(Put("generated", key, b"new") for key in keys)
+                tx = Transaction.sign(alice, chain["chain_id"], nonce, chain["height"] + 500, puts)
+                height = fetch(url, {"transaction": tx.encoded.hex()})["height"]
+            program.reach("testnet/roomy", height)
+            eventually("the old state is on disk", lambda: metric(program, "testnet/node0", "scratch_bytes") > 10**6)
+            for node in ("node0", "roomy"):
+                self.assertTrue(program(f"{line} --node {node}")["records"] == before, node)
             self.assertEqual(metric(program, "testnet/node0", "pieces_borrowed_total"), 0)
             self.assertEqual(metric(program, "testnet/roomy", "scratch_writes_total"), 0)
 
@@ -143,7 +154,7 @@ class BarelyFits(unittest.TestCase):
 class Prefetch(unittest.TestCase):
     def test_nodes_read_the_keys_of_a_transaction_before_a_block_can_take_it(self):
         with sandbox(binary()) as program:
-            program.start_testnet(f"--validators 1 --entries {ENTRIES} --snapshot-interval 10000 {BUDGET}")
+            program.start_testnet(f"--validators 1 --entries {2 * ENTRIES} --snapshot-interval 10000 {BUDGET}")
             program("tx parameter operations_max 1280 transaction_bytes_max 1000000")
             for node in ("node1", "node2"):
                 program(f"testnet add --sync blocks {BUDGET}")
@@ -180,7 +191,7 @@ class Restart(unittest.TestCase):
                 program("testnet start node0")
                 records = eventually("it serves", lambda: program("query space generated --all"))["records"]
                 self.assertEqual(len(records), ENTRIES + len(sent))
-                self.assertEqual({key: program(f"query record generated {key}")["value"] for key in sent}, sent)
+                self.assertEqual({one["key"]: one["value"] for one in records if one["key"] in sent}, sent)
                 return (node / "node.log").read_text().count("filling the scratch file")
 
             for _ in range(2):
@@ -200,38 +211,33 @@ class Restart(unittest.TestCase):
             self.assertIn("a link that leads nowhere", program("testnet start node0", 1)["error"]["message"])
 
     def test_a_chain_that_stopped_at_a_snapshot_between_two_steps_finishes_the_transaction(self):
+        """`b` never runs, and its first turn holds up the chain after the first or second step."""
         with sandbox(binary()) as program:
-            program.start_testnet(f"--protocol 10 --entries 100000 --snapshot-interval 1 {BUDGET}")
-            program("tx parameter operations_max 4096 transaction_bytes_max 1000000")
-            puts = [{"kind": "put", "space": "generated", "key": f"key{n}", "value": "new"} for n in range(4096)]
-            program.write("puts.json", puts)
-            # The turns of node3 fail, so the steps take seconds.
-            program("testnet stop node3")
-            for node in ("node0", "node1", "node2"):
-                program(f"testnet stop {node}")
-                program.configure(f"testnet/{node}", "propose_timeout_ms = 500", "propose_timeout_ms = 5000")
-                program(f"testnet start {node}")
-            program("tx batch puts.json --node node0 --no-wait")
+            parameters = {"operations_max": 2000, "transaction_bytes_max": 1_000_000, "entry_deposit": 0}
+            net = Network(program, {"a": 9, "b": 0}, idle_ms=HOUR_MS, **parameters)
+            large = {"protocol_version": 10, "generated": {"seed": 0, "count": 100_000}}
+            program.write("a/genesis.json", program.read(net.genesis) | large)
+            set_timing(program, "a", propose_timeout_ms=HOUR_MS)
+            net.running["a"] = program.start_node("a", BUDGET)
+            program.reach("a", 0)
+            net.chain = program.status("a")["chain_id"]
+            net.commit("a", net.sign("alice", CreateSpace("notes")))
+            height = net.commit("a", net.sign("a", Approve(ChangeValidator(net.keys["b"].public_key, 1)))) + 1
+            long = net.sign("alice", *(Put("notes", b"key%d" % number, b"new") for number in range(2000)))
+            net.send("a", [long])
+            # The validators take turns in the order of their addresses.
+            proposers = sorted("ab", key=lambda node: net.keys[node].address)
+            height += proposers[(height + 1) % 2] == "a"
+            program.reach("a", height)
+            self.assertIn('"step"', request(f"{program.url('a')}/v1/blocks/{height}?details=true")[1])
+            self.assertEqual(program("snapshot take --local --dir a")["height"], height)
 
-            def height():
-                return program.status("testnet/node0")["height"]
-
-            def has_step():
-                return '"step"' in request(f"{program.url('testnet/node0')}/v1/blocks/{height()}?details=true")[1]
-
-            eventually("the newest block has a step", has_step)
-            for node in ("node2", "node1"):
-                program(f"testnet kill {node}")
-
-            def has_last_snapshot():
-                return program(f"snapshot show {height()} --node node0")["height"] == height()
-
-            eventually("the last block has its snapshot", has_last_snapshot)
-            program("testnet kill node0")
-            for number in range(4):
-                program(f"testnet start node{number}")
-            self.assertIn("recovered the long", (program.folder / "testnet/node0/node.log").read_text())
-            eventually("it is applied", lambda: program("query record generated key4095")["value"] == "new")
+            net.kill("a")
+            set_timing(program, "a", propose_timeout_ms=50)
+            net.start("a")
+            self.assertIn("recovered the long", (program.folder / "a/node.log").read_text())
+            self.assertGreater(net.block_of("a", long), height)
+            self.assertEqual(program("query record notes key1999 --dir a")["value"], "new")
 
 
 class Protocol10(unittest.TestCase):

@@ -32,6 +32,7 @@ class Streams(unittest.TestCase):
             os.kill(self.node["pid"], signal.SIGCONT)
         for stream in streams:
             self.assertIn(b" 200 ", stream.recv(100))
+        return streams
 
     def test_a_burst_of_streams_starts_few_threads(self):
         threads = Path(f"/proc/{self.node['pid']}/task")
@@ -40,9 +41,14 @@ class Streams(unittest.TestCase):
         self.assertLess(len(list(threads.iterdir())), before + 20)
 
     def test_the_kernel_holds_little_for_a_client_that_does_not_read(self):
-        self.open_streams(1)
-        self.tintype("bench --seconds 3 --rate 1000")
+        [stream] = self.open_streams(1)
+        self.tintype("tx space create notes")
+        self.tintype.write("puts.json", [{"kind": "put", "space": "notes", "key": "key", "value": "x" * 60_000}])
+        for _ in range(10):
+            self.tintype("tx batch puts.json")
         sockets = [line.split() for line in Path("/proc/net/tcp").read_text().splitlines()[1:]]
         own = [fields for fields in sockets if int(fields[1].partition(":")[2], 16) == self.port]
         unsent = max(int(fields[4].partition(":")[0], 16) for fields in own)
         self.assertIn(unsent, range(1, 200_000))
+        with stream.makefile("rb") as events:
+            self.assertEqual(len(events.read(1_000_000)), 1_000_000, "the node had much more to send")
