@@ -2,62 +2,66 @@
 
 import re
 import shutil
-import unittest
 from itertools import product
 
-from harness.program import binary, eventually, request, sandbox, stop, text_of
+from harness.program import eventually, request, stop, text_of
 from harness.runbooks import Section
+from harness.scene import Scene
 
 SENTRIES = Section("guide/deploying.md#validators-behind-sentries")
 API_NODES = Section("guide/deploying.md#api-nodes")
 VALIDATORS = ("paris", "rome", "oslo", "bern")
+OWN_SENTRIES = {name: f"{name}-sentry" for name in VALIDATORS}
 
 
 def arguments(section, start, changes=None):
     return section.command(start, changes).removeprefix("tintype ").split(" --json")[0]
 
 
-class Sentries(unittest.TestCase):
-    def setUp(self):
-        self.program = self.enterContext(sandbox(binary()))
-        first = self.program.reserve_ports()
+class Runbook(Scene):
+    @classmethod
+    def prepare(cls):
+        first = cls.program.reserve_ports()
         names = (*VALIDATORS, *(f"{name}-sentry" for name in VALIDATORS), "api", "lima", "lima-sentry")
-        self.ports = {name: first + 2 * index for index, name in enumerate(names)}
+        cls.ports = {name: first + 2 * index for index, name in enumerate(names)}
 
-    def address(self, name):
-        return f"127.0.0.1:{self.ports[name]}"
+    @classmethod
+    def address(cls, name):
+        return f"127.0.0.1:{cls.ports[name]}"
 
-    def init(self, name, line):
+    @classmethod
+    def init(cls, name, line):
         line = re.sub(r" --http \S+", "", line)
         line = re.sub(r" --tls-\w+ \S+", "", line)
-        line += f" --dir {name} --listen {self.address(name)} --http 127.0.0.1:{self.ports[name] + 1}"
-        done = self.program.execute(f"--json {line}")
-        self.assertEqual(done.returncode, 0, done)
-        (self.program.folder / f"{name}.json").write_bytes(done.stdout)
+        line += f" --dir {name} --listen {cls.address(name)} --http 127.0.0.1:{cls.ports[name] + 1}"
+        done = cls.program.execute(f"--json {line}")
+        assert done.returncode == 0, done
+        (cls.program.folder / f"{name}.json").write_bytes(done.stdout)
         return done.stderr.decode()
 
-    def start(self, sentry_of, protocol=None, is_private=False):
+    @classmethod
+    def start(cls, sentry_of, protocol=None, is_private=False):
         """Starts the validators, the sentries that `sentry_of` gives them, and an API node."""
-        program, sentries = self.program, sorted(set(sentry_of.values()))
+        program, sentries = cls.program, sorted(set(sentry_of.values()))
         for name, sentry in sentry_of.items():
-            changes = {"paris": name, "10.0.0.2:26000": self.address(sentry)}
-            self.init(name, arguments(SENTRIES, "tintype init --name paris ", changes))
+            changes = {"paris": name, "10.0.0.2:26000": cls.address(sentry)}
+            cls.init(name, arguments(SENTRIES, "tintype init --name paris ", changes))
         treasury = program("keys add treasury --dir api")["address_text"]
         program("keys add erin --dir api")
-        public = {f"192.0.2.{n + 1}:26000": self.address(sentries[n % len(sentries)]) for n in range(4)}
+        public = {f"192.0.2.{n + 1}:26000": cls.address(sentries[n % len(sentries)]) for n in range(4)}
         for sentry in sentries:
-            own = ",".join(self.address(name) for name in VALIDATORS if sentry_of[name] == sentry)
+            own = ",".join(cls.address(name) for name in VALIDATORS if sentry_of[name] == sentry)
             changes = {"paris-sentry": sentry, "10.0.0.1:26000": own} | public
-            self.init(sentry, arguments(SENTRIES, "tintype init --name paris-sentry", changes))
+            cls.init(sentry, arguments(SENTRIES, "tintype init --name paris-sentry", changes))
         line = arguments(SENTRIES, "tintype genesis", {"ADDRESS": treasury})
         program(line if is_private else re.sub(r" --member \S+", "", line) + " --open")
         genesis = program.read("genesis.json") | ({"protocol_version": protocol} if protocol else {})
         for folder in (".", *VALIDATORS, *sentries):
             program.write(f"{folder}/genesis.json", genesis)
-        advice = self.init("api", arguments(API_NODES, "tintype init", dict(list(public.items())[:2])))
+        advice = cls.init("api", arguments(API_NODES, "tintype init", dict(list(public.items())[:2])))
         processes = {name: program.start_node(name) for name in (*sentries, *VALIDATORS, "api")}
         approvals = re.findall(r"tintype (tx member add \w+)", advice)
-        self.assertEqual(len(approvals), is_private, advice)
+        assert len(approvals) == is_private, advice
         for line, name in product(approvals, VALIDATORS[:3]):
             program(f"status {name} --ready --wait 120 --dir {name}")
             program(f"{line} --dir {name}")
@@ -84,8 +88,10 @@ class Sentries(unittest.TestCase):
         line = arguments(API_NODES, "tintype tx")
         self.assertEqual(self.program(f"{line} --dir api")["status"], "committed")
 
+
+class PrivateChain(Runbook):
     def test_the_chain_survives_one_of_four_sentries_and_each_node_says_so(self):
-        processes = self.start({name: f"{name}-sentry" for name in VALIDATORS}, is_private=True)
+        processes = self.start(OWN_SENTRIES, is_private=True)
         for name in processes:
             self.await_tolerance(name, 1)
         for name in ("paris", "paris-sentry", "api"):
@@ -102,9 +108,23 @@ class Sentries(unittest.TestCase):
             self.await_tolerance(name, 0, ["bern"])
             self.assertEqual(self.program.status(name)["notices"], [])
 
-    def test_a_wiped_validator_votes_again_as_the_runbook_says(self):
-        program, processes = self.program, self.start({name: f"{name}-sentry" for name in VALIDATORS})
+
+class OpenChain(Runbook):
+    """Each test leaves all nodes running."""
+
+    @classmethod
+    def prepare(cls):
+        super().prepare()
+        cls.processes = cls.start(OWN_SENTRIES, protocol=10)
+
+    def setUp(self):
         self.await_tolerance("paris", 1)
+
+    def start_again(self, name):
+        self.processes[name] = self.program.start_node(name)
+
+    def test_a_wiped_validator_votes_again_as_the_runbook_says(self):
+        program, processes = self.program, self.processes
         stop(processes["paris"])
         for folder in (program.folder / "paris").iterdir():
             if folder.is_dir():
@@ -128,28 +148,15 @@ class Sentries(unittest.TestCase):
         eventually("more blocks follow", lambda: misses_nobody_until(later))
         stop(wiped)
         line = arguments(SENTRIES, "tintype node --vote-from", {"HEIGHT": str(highest + 3)})
-        program.spawn(f"{line} --dir paris", "paris.log")
+        processes["paris"] = program.spawn(f"{line} --dir paris", "paris.log")
         eventually("the others have that height", lambda: program.status("rome")["height"] >= highest + 3)
         # From now on, no block is made without paris.
         stop(processes["rome"])
+        self.addCleanup(self.start_again, "rome")
         self.pay()
 
-    def test_a_node_without_its_signer_does_not_blame_the_other_validators(self):
-        program = self.program
-        program.start_testnet("--sentries")
-        program("testnet add spare")
-        program("testnet stop spare")
-        key = program.status("testnet/node0")["public_key"]
-        with (program.folder / "testnet/spare/tintype.toml").open("a") as settings:
-            settings.write(f'\n[signer]\naddress = "{self.address("lima")}"\npublic_key = "{key}"\n')
-        program.start_node("testnet/spare")
-        program.reach("testnet/spare", program("tx transfer alice bob 5 --node node0")["height"] + 2)
-        said = program.execute("status --dir testnet/spare").stdout.decode()
-        self.assertIn("does not answer", said)
-        self.assertNotIn("is not connected, and does not vote", said)
-
     def test_a_sentry_that_is_set_up_anew_gets_the_old_blocks(self):
-        program, processes = self.program, self.start({name: f"{name}-sentry" for name in VALIDATORS})
+        program, processes = self.program, self.processes
         self.pay()
         program("snapshot take --from treasury --dir api")
         stop(processes["paris-sentry"])
@@ -157,7 +164,7 @@ class Sentries(unittest.TestCase):
             if folder.is_dir():
                 shutil.rmtree(folder)
         program.configure("paris-sentry", 'mode = "auto"', 'mode = "snapshot"')
-        program.start_node("paris-sentry")
+        self.start_again("paris-sentry")
 
         def has_all_blocks():
             status = program.status("paris-sentry")
@@ -167,8 +174,6 @@ class Sentries(unittest.TestCase):
 
     def test_commands_combine_what_the_sentries_know(self):
         program = self.program
-        processes = self.start({name: f"{name}-sentry" for name in VALIDATORS}, protocol=10)
-        self.await_tolerance("paris", 1)
         error = program("tx upgrade --dir paris --timeout 1", 3)["error"]
         self.assertNotIn("newer binary", error["help"])
         self.assertIn("for bern, oslo, rome, ask the validator or its sentry", error["help"])
@@ -186,7 +191,8 @@ class Sentries(unittest.TestCase):
         self.init("lima", arguments(SENTRIES, "tintype init --name paris ", changes) + " --genesis genesis.json")
         peers = f"{self.address('lima')},{self.address('api')}"
         self.init("lima-sentry", f"init --no-discovery --genesis genesis.json --peer {peers}")
-        processes |= {name: program.start_node(name) for name in ("lima-sentry", "lima")}
+        for name in ("lima-sentry", "lima"):
+            self.addCleanup(stop, program.start_node(name))
         program("status --ready --wait 60 --dir lima")
         line = f"tx validator add {program.status('lima')['public_key']} --power 3 --dry-run --new-address --dir paris"
         self.assertIn("`tintype remote add NAME URL", program(line, 3)["error"]["help"])
@@ -194,7 +200,7 @@ class Sentries(unittest.TestCase):
         program(line)
 
     def test_an_open_api_of_a_sentry_shows_its_validator_only_with_a_token(self):
-        program, processes = (self.program, self.start({name: f"{name}-sentry" for name in VALIDATORS}))
+        program, processes = self.program, self.processes
         self.await_tolerance("paris-sentry", 1)
         address = f"/tcp/{self.ports['paris']}"
         for route in ("v1/peers", "v1/status", "v1/nodes", "v1/validators", "v1/upgrade", "metrics"):
@@ -211,7 +217,7 @@ class Sentries(unittest.TestCase):
         # The node takes this address for an outer one, and yet no other host can reach it.
         program.configure("paris-sentry", 'address = "127.0.0.1:', 'address = "[::ffff:127.0.0.1]:')
         program(f"remote add paris {program.url('paris')} --dir paris-sentry")
-        program.start_node("paris-sentry")
+        self.start_again("paris-sentry")
 
         def shown_address():
             peers = program.get("paris-sentry", "v1/peers")["peers"]
@@ -229,6 +235,36 @@ class Sentries(unittest.TestCase):
             self.assertNotIn(program.url("paris"), text)
         self.assertEqual(program.status("paris-sentry")["notices"], [])
 
+
+class SharedSentry(Runbook):
+    def test_a_sentry_that_two_validators_share_leaves_no_tolerance(self):
+        sentry_of = {"paris": "paris-sentry", "rome": "rome-sentry", "oslo": "oslo-sentry", "bern": "oslo-sentry"}
+        for name in self.start(sentry_of):
+            self.await_tolerance(name, 0)
+        [notice] = eventually("a sentry gives the reason", lambda: self.program.status("paris-sentry")["notices"])
+        self.assertIn("a sentry of its own", notice)
+        self.assertNotIn("ports", notice)
+        for text in self.check("paris"):
+            self.assertIn("one more failure can stop the chain", text)
+
+
+class MissingSigner(Runbook):
+    def test_a_node_without_its_signer_does_not_blame_the_other_validators(self):
+        program = self.program
+        program.start_testnet("--sentries --validators 2")
+        program("testnet add spare")
+        program("testnet stop spare")
+        key = program.status("testnet/node0")["public_key"]
+        with (program.folder / "testnet/spare/tintype.toml").open("a") as settings:
+            settings.write(f'\n[signer]\naddress = "{self.address("lima")}"\npublic_key = "{key}"\n')
+        program.start_node("testnet/spare")
+        program.reach("testnet/spare", program("tx transfer alice bob 5 --node node0")["height"] + 2)
+        said = program.execute("status --dir testnet/spare").stdout.decode()
+        self.assertIn("does not answer", said)
+        self.assertNotIn("is not connected, and does not vote", said)
+
+
+class Restored(Runbook):
     def test_a_chain_that_is_restored_on_separate_hosts_begins_behind_its_sentries(self):
         program, names = self.program, ("paris", "rome")
         program.start_testnet("--validators 2")
@@ -247,13 +283,3 @@ class Sentries(unittest.TestCase):
             program.start_node(f"{name}-sentry")
         for name in names:
             eventually(f"{name}'s sentry is ready", lambda name=name: program.status(f"{name}-sentry")["ready"])
-
-    def test_a_sentry_that_two_validators_share_leaves_no_tolerance(self):
-        sentry_of = {"paris": "paris-sentry", "rome": "rome-sentry", "oslo": "oslo-sentry", "bern": "oslo-sentry"}
-        for name in self.start(sentry_of):
-            self.await_tolerance(name, 0)
-        [notice] = eventually("a sentry gives the reason", lambda: self.program.status("paris-sentry")["notices"])
-        self.assertIn("a sentry of its own", notice)
-        self.assertNotIn("ports", notice)
-        for text in self.check("paris"):
-            self.assertIn("one more failure can stop the chain", text)

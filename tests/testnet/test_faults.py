@@ -164,46 +164,6 @@ class BreakableTestnet(Scene):
         self.assertTrue(program("diff node0 node2")["equal"])
         program.assert_no_damage()
 
-    def test_a_follower_that_has_missed_a_divergence_learns_of_it(self):
-        program = self.program
-        program.start_testnet("--followers 1 --snapshot-interval 5 --dir hidden")
-        self.addCleanup(program, "testnet down --dir hidden")
-        (program.folder / "desk").mkdir()
-        program.write("desk/genesis.json", program.read("hidden/genesis.json"))
-        program(f"remote add api {program.url('hidden/node4')} --dir desk")
-        program("testnet stop node4 --dir hidden")
-        changed = program("testnet diverge node2 --dir hidden")
-        program("testnet start node4 --dir hidden")
-
-        def differing():
-            others = program.run("verify roots --dir desk")[1].get("others", ())
-            return [one for one in others if one["verdict"]["result"] == "differs"]
-
-        [found] = eventually("the follower serves the attestation of node2", differing)
-        self.assertEqual(found["name"], "node2")
-        self.assert_has(found["verdict"], evidence="attestation", height=changed["height"])
-
-    def test_commands_with_chosen_nodes_name_a_divergence_and_their_advice_works(self):
-        program = self.program
-        program.start_testnet("--dir chosen")
-        self.addCleanup(program, "testnet down --dir chosen")
-
-        def advised(text, exit_code):
-            return program(re.search(r"`tintype ([^`]+)`", text)[1], exit_code)
-
-        roots = advised(text_of(program, "testnet diverge node2 --dir chosen"), 4)
-        self.assertEqual(advised(roots["error"]["help"], 4)["error"]["code"], "states_differ")
-
-        self.assert_fails("verify roots --node node0 --dir chosen", 4, "roots_differ")
-        eventually("node0 reports it", lambda: "another state root" in str(program.status("chosen/node0")["problems"]))
-        healthy = program.execute("verify roots --no-strict --node node0,node1 --dir chosen")
-        self.assertEqual(healthy.returncode, 0)
-        self.assertIn(b"reports that validator node2", healthy.stderr)
-
-        error = program("tx transfer alice bob 1 --timeout 2 --node node2 --dir chosen", 1)["error"]
-        self.assertIn("node2 has diverged", error["message"])
-        self.assertEqual({one["node"] for one in advised(error["help"], 4)["remedies"]}, {"node2"})
-
     def test_a_stalled_private_testnet_refuses_a_new_node(self):
         self.program.start_testnet("--private --validators 2 --dir private")
         self.addCleanup(self.program, "testnet down --dir private")
@@ -233,3 +193,47 @@ class BreakableTestnet(Scene):
         (self.program.folder / "testnet/faults.json").write_text("[{")
         self.assertIn("tintype testnet heal", self.program("testnet status", 1)["error"]["help"])
         self.assertEqual(self.program("testnet heal"), {"faults": []})
+
+
+class Diverged(Scene):
+    """node2 diverges while the follower node4 is down. The testnet is not in the default folder."""
+
+    @classmethod
+    def prepare(cls):
+        program = cls.program
+        program.start_testnet("--followers 1 --snapshot-interval 5 --dir chosen")
+        (program.folder / "desk").mkdir()
+        program.write("desk/genesis.json", program.read("chosen/genesis.json"))
+        program(f"remote add api {program.url('chosen/node4')} --dir desk")
+        program("testnet stop node4 --dir chosen")
+        cls.printed = text_of(program, "testnet diverge node2 --dir chosen")
+        cls.height = program("verify roots --dir chosen", 4)["height"]
+        program("testnet start node4 --dir chosen")
+
+    def test_commands_with_chosen_nodes_name_a_divergence_and_their_advice_works(self):
+        program = self.program
+
+        def advised(text, exit_code):
+            return program(re.search(r"`tintype ([^`]+)`", text)[1], exit_code)
+
+        roots = advised(self.printed, 4)
+        self.assertEqual(advised(roots["error"]["help"], 4)["error"]["code"], "states_differ")
+
+        self.assert_fails("verify roots --node node0 --dir chosen", 4, "roots_differ")
+        eventually("node0 reports it", lambda: "another state root" in str(program.status("chosen/node0")["problems"]))
+        healthy = program.execute("verify roots --no-strict --node node0,node1 --dir chosen")
+        self.assertEqual(healthy.returncode, 0)
+        self.assertIn(b"reports that validator node2", healthy.stderr)
+
+        error = program("tx transfer alice bob 1 --timeout 2 --node node2 --dir chosen", 1)["error"]
+        self.assertIn("node2 has diverged", error["message"])
+        self.assertEqual({one["node"] for one in advised(error["help"], 4)["remedies"]}, {"node2"})
+
+    def test_the_follower_that_has_missed_the_divergence_learns_of_it(self):
+        def differing():
+            others = self.program.run("verify roots --dir desk")[1].get("others", ())
+            return [one for one in others if one["verdict"]["result"] == "differs"]
+
+        [found] = eventually("the follower serves the attestation of node2", differing)
+        self.assertEqual(found["name"], "node2")
+        self.assert_has(found["verdict"], evidence="attestation", height=self.height)

@@ -10,7 +10,9 @@ import termios
 from contextlib import contextmanager
 
 from harness.program import eventually, fetch, text_of
-from harness.scene import Scene
+from harness.scene import PAY, Scene
+
+from tintype import SecretKey, Transaction
 
 COLUMNS, ROWS = 80, 24
 
@@ -91,7 +93,8 @@ class Mesh(Testnet):
         sent = program("tx transfer carol bob 1 --node node0 --no-wait")
 
         def are_all_stalled():
-            return all(node["stands_still_seconds"] and node["problems"] for node in program("testnet status")["nodes"])
+            nodes = (program.status(f"testnet/{name}") for name in ("node0", "node1", "node2", "node3", "newcomer"))
+            return all(node["stands_still_seconds"] and node["problems"] for node in nodes)
 
         eventually("all nodes have noticed", are_all_stalled)
         shown = text_of(program, "testnet status")
@@ -104,8 +107,9 @@ class Mesh(Testnet):
         )
         self.assert_has(pending, complete=True)
 
-        for _ in range(101):
-            program("tx transfer dave bob 1 --node node2 --no-wait")
+        dave, status = SecretKey.load(program.folder / "testnet/keys/dave"), program.status("testnet/node2")
+        payments = (Transaction.sign(dave, status["chain_id"], n, status["height"] + 500, (PAY,)) for n in range(101))
+        fetch(f"{program.url('testnet/node2')}/v1/transactions", [tx.encoded.hex() for tx in payments])
         self.assert_has(program("query pending"), complete=False)
         self.assertIn("node2 holds 101, and has listed 100", text_of(program, "query pending"))
         self.follow(self.failed_checks()["network"]["help"], "heal")

@@ -33,71 +33,76 @@ class TestnetWithSentries(unittest.TestCase):
             self.assertIs(self.config(name, folder)["p2p"]["discovery"], False)
             self.assertNotIn("backfill", self.config(name, folder)["sync"])
 
+    def start_two_validators(self, options):
+        """The chain continues without node1."""
+        self.program.start_testnet(f"--sentries --validators 2 {options}")
+        self.program("tx validator add node0 --power 9")
+
     def test_a_private_testnet_keeps_its_layout_and_passes_it_to_a_fork_and_a_restore(self):
-        program, validators = self.program, ["node0", "node1"]
-        program.start_testnet("--sentries --private --validators 2 --followers 1 --keep-blocks 5000")
-        self.assert_layout(validators, ["node2"])
+        program, validators = self.program, ["node0"]
+        program.start_testnet("--sentries --private --validators 1 --followers 1 --keep-blocks 5000")
+        self.assert_layout(validators, ["node1"])
         program("testnet save before")
         program("testnet add api")
         self.assertNotIn(b"outside", program.execute("testnet load before").stderr)
-        self.assert_layout(validators, ["node2", "api"])
-        self.assertEqual(program("testnet add --validator")["name"], "node3")
-        self.assertEqual(self.config("node3-sentry")["ledger"], {"keep_blocks": 5000})
+        self.assert_layout(validators, ["node1", "api"])
+        self.assertEqual(program("testnet add --validator")["name"], "node2")
+        self.assertEqual(self.config("node2-sentry")["ledger"], {"keep_blocks": 5000})
         # Followers learn of a new sentry at their next start.
         program("testnet down")
-        for name in ("node0", "node1-sentry", "api"):
+        for name in ("node0", "node0-sentry", "api"):
             (program.folder / "testnet" / name / "tintype.toml").unlink()
         program.start_testnet("--sentries")
-        self.assert_layout([*validators, "node3"], ["node2", "api"])
+        self.assert_layout([*validators, "node2"], ["node1", "api"])
         program("doctor")
         program("snapshot take")
         program("snapshot export latest archive")
         program("testnet down")
         for folder, line in (("fork", "testnet --detach --fork archive"), ("restored", "restore archive")):
-            program(f"{line} --sentries --validators 2 --dir {folder} --base-port {program.reserve_ports()}")
+            program(f"{line} --sentries --validators 1 --dir {folder} --base-port {program.reserve_ports()}")
             self.assert_layout(validators, folder=folder)
             self.assertTrue(program(f"query members --dir {folder}")["private"])
             program(f"testnet down --dir {folder}")
 
     def test_faults_and_repairs_go_through_the_sentries(self):
-        program, validators = self.program, [f"node{n}" for n in range(4)]
-        program.start_testnet("--sentries --followers 1")
-        [fault] = program("testnet partition node0,node1,node2,node4 node3")["faults"]
-        self.assertEqual(fault["groups"][1], ["node3", "node3-sentry"])
+        program, validators = self.program, ["node0", "node1"]
+        self.start_two_validators("--followers 1")
+        [fault] = program("testnet partition node0,node2 node1")["faults"]
+        self.assertEqual(fault["groups"][1], ["node1", "node1-sentry"])
         program("tx transfer alice bob 1")
-        program("testnet partition node3-sentry")
-        self.assertEqual(program("testnet resync node3", 1)["error"]["code"], "partitioned")
+        program("testnet partition node1-sentry")
+        self.assertEqual(program("testnet resync node1", 1)["error"]["code"], "partitioned")
         program("testnet heal")
         [fault] = program("testnet link node0 node1 --delay 1ms")["faults"]
         self.assertEqual(fault["nodes"], ["node0-sentry", "node1-sentry"])
         program("testnet heal")
 
-        program("testnet stop node3-sentry")
-        advice = program("testnet resync node3", 1)["error"]["help"]
-        with socket.create_server(("127.0.0.1", int(self.config("node3-sentry")["http"]["address"].split(":")[1]))):
+        program("testnet stop node1-sentry")
+        advice = program("testnet resync node1", 1)["error"]["help"]
+        with socket.create_server(("127.0.0.1", int(self.config("node1-sentry")["http"]["address"].split(":")[1]))):
             moved = program.execute(re.search("`tintype (.*)`", advice)[1]).stderr.decode()
-        program(re.search("node4 still dials .* `tintype (.*)`", moved)[1])
-        program("testnet resync node3")
-        self.assert_layout(validators, ["node4"])
+        program(re.search("node2 still dials .* `tintype (.*)`", moved)[1])
+        program("testnet resync node1")
+        self.assert_layout(validators, ["node2"])
 
         program("snapshot take")
         program("testnet stop node0-sentry")
         shutil.rmtree(program.folder / "testnet/node0-sentry")
         program("testnet add node0-sentry --sync snapshot")
         eventually("it has the old blocks", lambda: program.status("testnet/node0-sentry")["earliest_block"] == 1)
-        self.assert_layout(validators, ["node4"])
+        self.assert_layout(validators, ["node2"])
         program("bench --seconds 1 --rate 20")
 
     def test_changes_are_judged_by_what_all_nodes_see(self):
         program = self.program
-        program.start_testnet("--sentries --protocol 10")
+        self.start_two_validators("--protocol 10")
         self.assertTrue(all(one["supports"] for one in program("query upgrade")["validators"]))
-        program("testnet stop node3-sentry")
+        program("testnet stop node1-sentry")
         self.assertEqual(program("tx validator remove node0 --dry-run", 3)["error"]["code"], "no_quorum")
-        program("testnet stop node3")
+        program("testnet stop node1")
         error = program("tx upgrade --timeout 1", 3)["error"]
         self.assertNotIn("newer binary", error["help"])
-        program("testnet start node3-sentry")
+        program("testnet start node1-sentry")
         program(re.search("`tintype (.*?)`", error["help"])[1])
         advice = program("tx upgrade --node node0 --timeout 1", 3)["error"]["help"]
         program(f"tx upgrade --node node0 --dry-run {re.search('add `(.*?)`', advice)[1]}")
