@@ -10,7 +10,7 @@ from dataclasses import replace
 from harness.fixtures import set_clock
 from harness.program import eventually, fetch
 from harness.proxy import proxy
-from harness.scene import PAYEE, Scene, addresses
+from harness.scene import PAYEE, Network, Scene, addresses
 from test_remedies import Remedies
 
 
@@ -107,12 +107,12 @@ class Folders(Remedies):
 
 class Networks(Remedies):
     def test_validators_with_hidden_apis(self):
-        program, net = self.program, self.network(dict.fromkeys("abcd", 1))
+        program, net = self.program, Network(self.program, dict.fromkeys("abcd", 1), idle_ms=300)
+        self.addCleanup(lambda: net.kill(*net.running))
         closed = program.reserve_ports()
         for node in "bcd":
-            net.stop(node)
             program.configure(node, "[http]", f'[http]\nadvertise = "http://127.0.0.1:{closed}"')
-            net.start(node)
+        net.start(*"abcd")
         eventually("a reaches no other API", lambda: len(program("status --wait 60 --dir a")["others"]) == 3)
 
         for options in ("", "--node a"):
@@ -176,7 +176,7 @@ class Networks(Remedies):
         self.assertEqual(peer_checks(), [True, True])
 
     def test_a_copied_folder_names_the_shared_key(self):
-        program, net = self.program, self.network({"e": 1, "member": 0})
+        program, net = self.program, self.network({"e": 1, "member": 0}, idle_ms=1000)
         program.reach("member", 2)
         net.stop("member")
         self.copy("member", "twin")
@@ -192,7 +192,7 @@ class Networks(Remedies):
         net.commit("member", *net.payments("alice", 1))
 
     def test_a_member_of_a_restored_private_chain_joins_again(self):
-        program, net = self.program, self.network({"f": 1, "reader": 0})
+        program, net = self.program, self.network({"f": 1, "reader": 0}, idle_ms=500)
         net.commit("f", *net.payments("alice", 1))
         program(f"tx member add {net.keys['reader'].public_key_bech32} --dir f")
         program.reach("reader", program("tx network private --dir f")["height"])

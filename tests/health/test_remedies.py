@@ -20,6 +20,8 @@ class Remedies(Scene):
             printed = self.program.run(f"status --ready --dir {folder}")[1]["remedies"]
             return next((one for one in printed if one["kind"] == kind), None)
 
+        # A request costs much less than a command.
+        eventually(f"{folder} knows of {kind}", lambda: f"'{kind}'" in str(self.program.status(folder)["remedies"]))
         return eventually(f"{folder} prints {kind}", find)
 
     def follow(self, net, node, command):
@@ -202,7 +204,7 @@ class Damage(Remedies):
 
     def test_a_node_that_cannot_save_its_state_is_kept_running(self):
         program = replace(self.program, env=with_faults(self.program.env))
-        net = Network(program, {"g": 1})
+        net = Network(program, {"g": 1}, idle_ms=1000)
         net.start("g")
         self.addCleanup(net.stop, "g")
         hit, later = net.payments("alice", 2)
@@ -232,41 +234,39 @@ class Damage(Remedies):
         net.commit("j", *net.payments("alice", 1))
         self.assertEqual(self.paid("j"), 4)
 
-    def damaged_at_its_end(self, node):
-        """A node that prunes, on a chain that stands. It has a snapshot of its damaged last block."""
-        program, net = self.program, self.network({node: 1, f"{node}-needed": 1})
-        [payment] = net.payments("alice", 1)
-        program.reach(node, net.commit(node, payment) + 1)
-        net.stop(f"{node}-needed", node)
-        self.shell(f"printf '[ledger]\\nkeep_blocks = 1000000\\n' >>{node}/tintype.toml")
-        net.start(node)
-        self.remedy("restore", node)
-        head, file = net.height(node), max(program.folder.glob(f"{node}/ledger/*.log"))
-        flip_bits(file, file.stat().st_size - 1, 1)
-        request(f"{program.url(node)}/v1/blocks/{head}")
-        return net, payment, head, self.remedy("repair", node)["command"]
-
     def logged(self, folders):
         return b"".join(log.read_bytes() for log in self.program.folder.glob(f"{folders}/*.log"))
 
-    def test_damage_in_the_last_block_is_a_hole_and_prunes_nothing(self):
-        net, payment, head, repair = self.damaged_at_its_end("k")
+    def test_damage_in_the_last_block_is_a_hole_and_prunes_nothing_even_if_its_snapshot_is_damaged(self):
+        program, net = self.program, self.network({"k": 1, "needed": 1})
+        [payment] = net.payments("alice", 1)
+        program.reach("k", net.commit("k", payment) + 1)
+        net.stop("needed", "k")
+        self.shell("printf '[ledger]\\nkeep_blocks = 1000000\\n' >>k/tintype.toml")
+        net.start("k")
+        # The chain has stalled, so this block stays the last.
+        self.remedy("restore", "k")
+        head, file = net.height("k"), max(program.folder.glob("k/ledger/*.log"))
+        flip_bits(file, file.stat().st_size - 1, 1)
+        request(f"{program.url('k')}/v1/blocks/{head}")
+        repair = self.remedy("repair", "k")["command"]
+        net.stop("k")
+
+        # If the snapshot of that block is damaged too, the log stays.
+        for chunk in (self.copy("k", "worse") / "snapshots/chunks").iterdir():
+            flip_bits(chunk, chunk.stat().st_size // 2, 1)
+        net.running["worse"] = program.start_node("worse")
+        status = eventually("it answers", lambda: program.status("worse"))
+        self.assertGreaterEqual(status["height"], head - 1)
+        self.assertIn(payment.encoded, self.logged("worse/ledger"))
+        net.kill("worse")
+
         self.follow(net, "k", repair)
         self.assertIn(payment.encoded, self.logged("k/*.damaged-1"))
-        self.assertEqual(self.program.read("k/hole.json"), {"first": 1, "damaged": head})
-        net.start("k-needed")
+        self.assertEqual(program.read("k/hole.json"), {"first": 1, "damaged": head})
+        net.start("needed")
         net.commit("k", *net.payments("alice", 1))
         self.assertEqual(self.paid("k"), 2)
-
-    def test_the_log_stays_if_the_snapshot_of_its_damaged_end_is_damaged_too(self):
-        net, payment, head, _ = self.damaged_at_its_end("l")
-        net.stop("l")
-        for chunk in (self.program.folder / "l/snapshots/chunks").iterdir():
-            flip_bits(chunk, chunk.stat().st_size // 2, 1)
-        net.running["l"] = self.program.start_node("l")
-        status = eventually("it answers", lambda: self.program.status("l"))
-        self.assertGreaterEqual(status["height"], head - 1)
-        self.assertIn(payment.encoded, self.logged("l/ledger"))
 
     def test_a_log_that_has_lost_its_end_without_a_trace_is_not_pruned(self):
         net = self.network({"n": 1})

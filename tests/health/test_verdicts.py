@@ -8,7 +8,7 @@ from harness.program import eventually, stop, text_of
 from harness.scene import Backup, Network, Scene, hurry
 
 VALIDATORS = ("a", "b", "c", "d")
-INTERVAL = 20
+INTERVAL = 10
 API_NODES = tuple(f"api{number}" for number in range(6))
 
 
@@ -45,6 +45,7 @@ class BehindRelays(Scene):
 
         for node in everybody:
             eventually(f"{node} has each attestation", lambda node=node: attested(node) == [snapshot] * 4)
+        net.kill(*API_NODES[1:])
         (program.folder / "desk").mkdir()
         program.write("desk/genesis.json", program.read(net.genesis))
         program(f"remote add edge {program.url('edge')} --dir desk")
@@ -70,7 +71,7 @@ class BehindRelays(Scene):
 class WipedBehindRelay(Scene):
     def test_only_the_wiped_validator_gets_a_remedy(self):
         program, port = self.program, self.program.reserve_ports()
-        net = Network(program, {"a": 3, "b": 1})
+        net = Network(program, {"a": 3, "b": 1}, idle_ms=1000)
         self.addCleanup(lambda: net.kill(*net.running))
         addresses = f"--listen /ip4/127.0.0.1/tcp/{port} --http 127.0.0.1:{port + 1}"
         program(f"init --dir hub --no-discovery --genesis {net.genesis} {addresses}")
@@ -93,7 +94,7 @@ class WipedBehindRelay(Scene):
 class AnotherChain(Scene):
     def test_nodes_must_run_the_chain_of_a_chosen_folder(self):
         program = self.program
-        self.network({"a": 1, "b": 1})
+        self.network({"a": 1, "b": 1}, idle_ms=1000)
         program.start_testnet("--validators 1")
         program("testnet down")
         program.reach("a", 1)

@@ -128,18 +128,15 @@ class Limits(Scene):
         self.assert_reports_all_that_it_accepts("i", "j", 1900, request_at=7, snapshot_interval=15, **SMALL_BLOCKS)
 
     def test_every_command_warns_of_a_transaction_whose_body_nobody_has(self):
-        net = self.network({"g": 100, "faulty": 1}, snapshot_interval=40)
+        # With slow empty blocks, the picture stays open for a minute.
+        net = self.network({"g": 100, "faulty": 1}, idle_ms=2000, snapshot_interval=40)
         net.commit("g", net.sign("alice", PAY))
         net.kill("faulty")
         invented = "ab" * 32
-
-        def report_in_time():
-            height = net.take_snapshot("g")
-            report = ReportWaiting(height, 0, True, (invented,), (), ())
-            net.send("g", [Transaction.sign(net.keys["faulty"], net.chain, 0, LAST_VALID, (report,))])
-            return net.picture("g", height)["complete"] and height
-
-        height = eventually("a picture has the invented id", report_in_time)
+        height = net.take_snapshot("g")
+        report = ReportWaiting(height, 0, True, (invented,), (), ())
+        net.send("g", [Transaction.sign(net.keys["faulty"], net.chain, 0, LAST_VALID, (report,))])
+        self.assert_has(net.picture("g", height), complete=True)
         for line in (f"snapshot export {height} gap", "snapshot verify gap", "picture check gap"):
             self.assert_warns_incomplete(f"{line} --dir g")
         self.assert_warns_incomplete("restore gap --dry-run")

@@ -72,14 +72,17 @@ class Joining(unittest.TestCase):
         self.assertEqual(joined["chain_id"], invited["chain_id"])
 
     def test_a_line_outlasts_the_pruning_of_its_block_and_a_kill_loses_nothing(self):
-        program, line = self.program, self.start("--entries 200000 --snapshot-interval 10 --keep-blocks 20")
+        program, line = self.program, self.start("--entries 30000 --snapshot-interval 10 --keep-blocks 20")
         url = f"{program.url('testnet/node0')}/v1/light/{program.status('testnet/node0')['height']}"
         eventually("it is pruned", lambda: program("bench --rate 100 --seconds 1") and request(url)[0] == 410)
-        killed = program.spawn(f"join {line} {self.options} --state-memory 16MiB")
+        # The slow link keeps the download from ending before the kill.
+        program("testnet link node0 --rate 2mbit")
+        killed = program.spawn(f"join {line} {self.options} --state-memory 2MiB")
         eventually("a chunk has come", lambda: list(program.folder.glob("lima/snapshots/chunks/*")))
         killed.kill()
         killed.wait()
         self.assertEqual(program("node --dir lima", 1)["error"]["code"], "not_joined")
+        program("testnet heal")
         paid = program("tx transfer alice bob 5")
         program(f"join {line} --dir lima")
         program.start_node("lima")

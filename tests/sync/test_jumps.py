@@ -2,32 +2,55 @@
 
 import re
 import shutil
-import unittest
 
-from harness.program import TIMEOUT_SECONDS, binary, eventually, request, sandbox
-from harness.scene import PAY, PAYEE, Network
+from harness.program import TIMEOUT_SECONDS, eventually, request
+from harness.scene import PAY, PAYEE, Network, Scene, set_timing
 
 WRONG = "07" * 32
+NODES = ("a", "relay", "end")
 
 
-class Line(unittest.TestCase):
-    """The validator `a`, behind it `relay`, and behind that `end`."""
+class Line(Scene):
+    """The validator `a`, behind it `relay`, and behind that `end`.
+
+    Each test begins with the stopped nodes that `make_history` has left.
+    """
+
+    @classmethod
+    def prepare(cls):
+        cls.net = Network(cls.program, {"a": 1, "relay": 0, "end": 0}, idle_ms=30, snapshot_interval=10)
+        for node, peer in (("a", "relay"), ("relay", "a"), ("end", "relay")):
+            listen = re.search(r"(?m)^listen = (.*)", cls.settings(peer).read_text())[1]
+            peers = re.search(r"(?ms)^peers = \[.*?\]", cls.settings(node).read_text())[0]
+            cls.program.configure(node, peers, f"peers = {listen}\ndiscovery = false")
+        cls.program.configure("relay", 'mode = "auto"', 'mode = "blocks"')
+        cls.make_history()
+        cls.net.stop(*cls.net.running)
+        for node in NODES:
+            set_timing(cls.program, node, idle_block_interval_ms=1000)
+            cls.copy(node, f"prepared/{node}")
+
+    @classmethod
+    def make_history(cls):
+        raise NotImplementedError
 
     def setUp(self):
-        self.program = self.enterContext(sandbox(binary()))
-        self.net = Network(self.program, {"a": 1, "relay": 0, "end": 0}, snapshot_interval=10)
-        for node, peer in (("a", "relay"), ("relay", "a"), ("end", "relay")):
-            listen = re.search(r"(?m)^listen = (.*)", self.settings(peer).read_text())[1]
-            peers = re.search(r"(?ms)^peers = \[.*?\]", self.settings(node).read_text())[0]
-            self.program.configure(node, peers, f"peers = {listen}\ndiscovery = false")
-            self.program.configure(node, "idle_block_interval_ms = 100", "idle_block_interval_ms = 30")
+        for node in NODES:
+            self.copy(f"prepared/{node}", node)
+        self.addCleanup(lambda: self.net.kill(*self.net.running))
 
-    def settings(self, node):
-        return self.program.folder / node / "tintype.toml"
+    @classmethod
+    def settings(cls, node):
+        return cls.program.folder / node / "tintype.toml"
 
-    def limit(self, node, setting, snapshots=2):
-        self.program.configure(node, "keep = 100", f"keep = {snapshots}")
-        self.program.configure(node, "[snapshots]", f"[ledger]\n{setting}\n\n[snapshots]")
+    @classmethod
+    def limit(cls, node, setting, snapshots=2):
+        cls.program.configure(node, "keep = 100", f"keep = {snapshots}")
+        cls.program.configure(node, "[snapshots]", f"[ledger]\n{setting}\n\n[snapshots]")
+
+    def wipe_relay(self):
+        for name in ("ledger", "snapshots"):
+            shutil.rmtree(self.program.folder / "relay" / name)
 
     def start(self, node, options=""):
         self.net.running[node] = self.program.start_node(node, options)
@@ -38,8 +61,9 @@ class Line(unittest.TestCase):
 
         return eventually(f"{node} has {words!r} under {field}", found)[0]
 
-    def earliest(self, node):
-        return self.program.status(node)["earliest_block"] or float("inf")
+    @classmethod
+    def earliest(cls, node):
+        return cls.program.status(node)["earliest_block"] or float("inf")
 
     def await_ready(self, node):
         self.program.reach(node, self.net.height("a"))
@@ -47,22 +71,22 @@ class Line(unittest.TestCase):
 
 
 class TrustedBlock(Line):
-    def setUp(self):
-        super().setUp()
-        self.limit("a", "keep_blocks = 60")
-        self.program.configure("relay", 'mode = "auto"', 'mode = "blocks"')
-        self.net.start("a", "relay")
-        self.program.reach("relay", 15)
-        self.net.stop("relay")
-        left = self.net.height("a") + 2
-        eventually("blocks are pruned", lambda: self.earliest("a") > left)
+    @classmethod
+    def make_history(cls):
+        cls.limit("a", "keep_blocks = 30")
+        cls.net.start("a", "relay")
+        cls.program.reach("relay", 15)
+        cls.net.stop("relay")
+        left = cls.net.height("a") + 2
+        eventually("blocks are pruned", lambda: cls.earliest("a") > left)
         # From now on, the validator prunes nothing.
-        self.net.stop("a")
-        self.program.configure("a", "keep_blocks = 60", "keep_blocks = 100000")
-        self.net.start("a")
-        self.height = self.net.height("a") - 5
-        self.right = f"--trust {self.height}:{self.net.get('a', f'blocks/{self.height}')['hash']}"
-        self.wrong = f"--trust {self.height}:{WRONG}"
+        cls.net.stop("a")
+        cls.program.configure("a", "keep_blocks = 30", "keep_blocks = 100000")
+        cls.net.start("a")
+        cls.height = cls.net.height("a") - 5
+        cls.right = f"--trust {cls.height}:{cls.net.get('a', f'blocks/{cls.height}')['hash']}"
+        cls.wrong = f"--trust {cls.height}:{WRONG}"
+        cls.net.snapshot_from("a", cls.height + 10)
 
     def assert_waits_for_trusted_block(self):
         def has_decided():
@@ -75,7 +99,7 @@ class TrustedBlock(Line):
     def assert_end_learns_of_lag(self):
         # The relay knows that it is behind, and the node that depends on it must learn that, even
         # if its blocks would be recent enough for an idle chain.
-        self.program.configure("end", "idle_block_interval_ms = 30", "idle_block_interval_ms = 600000")
+        set_timing(self.program, "end", idle_block_interval_ms=600_000)
         self.start("end")
         answers = set()
 
@@ -89,6 +113,7 @@ class TrustedBlock(Line):
         self.assertEqual(answers, {503})
 
     def test_a_returning_node_jumps_only_over_the_right_block_and_records_the_check(self):
+        self.net.start("a")
         self.start("relay", self.wrong)
         self.assert_waits_for_trusted_block()
         self.assertEqual(self.program.status("relay")["remedies"][0]["kind"], "fix_files")
@@ -101,7 +126,6 @@ class TrustedBlock(Line):
         self.assertTrue((self.program.folder / f"relay/validators/headers/{self.height}").exists())
 
     def test_a_node_is_not_ready_behind_a_quorum_that_is_catching_up(self):
-        self.net.stop("a")
         # The two swap their keys, so the relay is the only validator.
         files = [self.program.folder / name / "key" for name in ("a", "relay")]
         for file, key in zip(files, [file.read_bytes() for file in reversed(files)], strict=True):
@@ -112,20 +136,16 @@ class TrustedBlock(Line):
         self.assert_end_learns_of_lag()
 
     def test_a_new_node_that_starts_before_its_peer_does_not_jump_over_a_wrong_block(self):
-        self.net.stop("a")
-        for name in ("ledger", "snapshots"):
-            shutil.rmtree(self.program.folder / "relay" / name)
+        self.wipe_relay()
         self.start("relay", self.wrong)
         eventually("it has given up on snapshots", lambda: self.program.status("relay")["origin"])
         self.net.start("a")
         self.assert_waits_for_trusted_block()
 
     def test_a_node_that_is_past_the_block_asks_its_peers_or_says_that_it_is_unchecked(self):
-        for name in ("ledger", "snapshots"):
-            shutil.rmtree(self.program.folder / "relay" / name)
+        self.wipe_relay()
         self.program.configure("relay", 'mode = "blocks"', 'mode = "snapshot"')
-        self.net.snapshot_from("a", self.height + 10)
-        self.net.start("relay")
+        self.net.start("a", "relay")
         self.await_ready("relay")
         self.net.stop("relay")
 
@@ -144,19 +164,24 @@ class TrustedBlock(Line):
 
 
 class Gap(Line):
+    @classmethod
+    def make_history(cls):
+        # The validator's log gets files of 25 blocks, and its snapshots keep them all.
+        cls.limit("a", "keep_blocks = 200", snapshots=1000)
+        cls.program.configure("end", 'mode = "auto"', 'mode = "blocks"')
+        cls.net.start(*NODES)
+        cls.payment = cls.net.sign("alice", PAY)
+        cls.paid_at = cls.net.commit("a", cls.payment)
+        cls.program.reach("end", cls.paid_at + 25)
+        cls.net.snapshot_from("relay", 40)
+        cls.net.stop("end", "relay")
+        cls.net.snapshot_from("a", cls.net.height("a") + 15)
+
     def jump(self, options=""):
         """`end` returns after its relay was set up anew."""
-        for node in ("relay", "end"):
-            self.program.configure(node, 'mode = "auto"', 'mode = "blocks"')
-        self.net.start("a", "relay", "end")
-        self.payment = self.net.sign("alice", PAY)
-        self.paid_at = self.net.commit("a", self.payment)
-        self.program.reach("end", self.paid_at + 25)
-        self.net.stop("end", "relay")
-        for name in ("ledger", "snapshots"):
-            shutil.rmtree(self.program.folder / "relay" / name)
+        self.wipe_relay()
         self.program.configure("relay", 'mode = "blocks"', 'mode = "snapshot"')
-        self.net.snapshot_from("a", self.net.height("a") + 15)
+        self.net.start("a")
         self.start("relay", "--no-backfill")
         self.await_ready("relay")
         self.start("end", options)
@@ -168,8 +193,6 @@ class Gap(Line):
 
     def test_a_node_keeps_its_blocks_and_serves_them_once_a_peer_has_the_gap(self):
         self.limit("end", 'keep_bytes = "50GiB"')
-        # The validator's log gets files of 25 blocks, and its snapshots keep them all.
-        self.limit("a", "keep_blocks = 200", snapshots=1000)
         self.jump()
         notice = self.await_text("end", "notices", "no peer has blocks")
         self.program("status --wait 60 --dir end")
@@ -196,11 +219,6 @@ class Gap(Line):
         eventually("the notice is gone", lambda: not self.program.status("end")["notices"])
 
     def test_a_resync_takes_the_blocks_that_no_peer_has_from_its_old_log(self):
-        self.limit("a", "keep_blocks = 200", snapshots=1000)
-        self.program.configure("relay", 'mode = "auto"', 'mode = "blocks"')
-        self.net.start("a", "relay")
-        self.net.snapshot_from("relay", 40)
-        self.net.stop("a", "relay")
         min((self.program.folder / "a/ledger").glob("*.log")).unlink()
         self.net.start("a")
         self.assertGreater(self.earliest("a"), 1)

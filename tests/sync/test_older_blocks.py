@@ -11,11 +11,11 @@ from harness.scene import PAY, Network, Scene, addresses, damage
 class FromPeers(Scene):
     @classmethod
     def prepare(cls):
-        net = cls.net = Network(cls.program, {"keeper": 100, "lost": 1, "roomy": 0, "tight": 0})
+        net = cls.net = Network(cls.program, {"keeper": 100, "lost": 1, "roomy": 0, "tight": 0}, idle_ms=1000)
         net.start("keeper", "lost", "roomy", "tight")
         cls.first = net.sign("alice", PAY)
         cls.height = net.commit("keeper", cls.first)
-        cls.program.reach("keeper", cls.height + 60)
+        net.advance("keeper", 60)
         cls.snapshot = net.take_snapshot("keeper")
         for node in ("roomy", "tight"):
             net.snapshot_from(node, cls.snapshot)
