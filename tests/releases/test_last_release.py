@@ -1,6 +1,7 @@
 """The last release's documented commands and examples work with today's binary and libraries."""
 
 import json
+import os
 import re
 import select
 import shutil
@@ -21,21 +22,22 @@ REMOVED: set[str] = set()
 GENESIS = "testnet/genesis.json"
 # A package outside the workspace gets only the features that a user's program gets.
 PACKAGE = TARGET / "releases/examples"
-MANIFEST = f"""
+MANIFEST = """
 [workspace]
 [package]
 name = "release-examples"
 edition = "2024"
-[dependencies]
-client = {{ path = "{ROOT}/cli/client", package = "tintype-client" }}
-ledger = {{ path = "{ROOT}/ledger", package = "tintype-ledger" }}
-hex = "0.4"
-serde = {{ version = "1", features = ["derive"] }}
-serde_json = "1"
 [profile.dev]
 debug = false
 incremental = false
+[dependencies]
+hex = "0.4"
+serde = { version = "1", features = ["derive"] }
+serde_json = "1"
 """
+# With this feature and the lock of the example programs, Cargo reuses the ledger of their engine.
+LEDGER = f'ledger = {{ path = "{ROOT}/ledger", package = "tintype-ledger", features = ["execute"] }}\n'
+CLIENT = f'client = {{ path = "{ROOT}/cli/client", package = "tintype-client" }}\n'
 
 
 def names_in(page: Path) -> set[str]:
@@ -72,10 +74,10 @@ class LastRelease(unittest.TestCase):
     def example(self, name: str) -> Path:
         return self.old / "examples" / name
 
-    def compiled(self, name: str) -> Path:
+    def compiled(self, name: str, dependencies: str, lock: str) -> Path:
         (PACKAGE / "examples").mkdir(parents=True, exist_ok=True)
-        (PACKAGE / "Cargo.toml").write_text(MANIFEST)
-        shutil.copy(ROOT / "Cargo.lock", PACKAGE)
+        (PACKAGE / "Cargo.toml").write_text(MANIFEST + dependencies)
+        shutil.copy(ROOT / lock, PACKAGE)
         shutil.copy(self.example(f"{name}.rs"), PACKAGE / "examples")
         # The tests of the example programs have built wasmi and other dependencies there.
         target = TARGET / "programs"
@@ -100,12 +102,12 @@ class LastRelease(unittest.TestCase):
         self.assertEqual(gone, REMOVED)
 
     def test_the_commands_of_the_pages_work(self) -> None:
-        """tests/terminal runs today's pages, so only the README and the pages that have changed run here."""
+        """tests/terminal runs today's pages, so only the pages that have changed run here."""
         for page in PASTED_PAGES:
             old = self.old / page
             for before, after in UPGRADE_STEPS.items():
                 old.write_text(old.read_text().replace(before, after))
-            if page == "README.md" or script_of(str(old)) != script_of(page):
+            if script_of(str(old)) != script_of(page):
                 with self.subTest(page):
                     paste(binary(), "bash", str(old))
 
@@ -114,12 +116,18 @@ class LastRelease(unittest.TestCase):
             self.assertIn("test_" + re.sub("[.-]", "_", example.name), dir(self))
 
     def test_verify_query_rs(self) -> None:
-        verify = self.compiled("verify_query")
+        verify = self.compiled("verify_query", LEDGER, "ledger/programs/Cargo.lock")
         self.assertIn("1000000", self.output(verify, GENESIS, "account.json"))
         self.assertIn(str(list(b"world")), self.output(verify, GENESIS, "record.json"))
 
     def test_payment_rs(self) -> None:
-        pay, before = self.compiled("payment"), self.balance()
+        # The workspace builds today's example, and .ci/lint-rust checks it with only a user's features.
+        built = os.environ.get("TINTYPE_EXAMPLES")
+        if built and self.example("payment.rs").read_text() == (ROOT / "cli/client/examples/payment.rs").read_text():
+            pay = Path(built, "payment")
+        else:
+            pay = self.compiled("payment", LEDGER + CLIENT, "Cargo.lock")
+        before = self.balance()
         self.assertIn(f"has {before + 5} now", self.output(pay, self.url, GENESIS, "testnet/keys/carol", self.bob, "5"))
 
     def test_verify_balance_py(self) -> None:
