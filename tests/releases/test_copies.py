@@ -13,6 +13,8 @@ class NextDay(Recorded):
     def test_saved_copy(self, program, expected):
         saved = expected["saved"]
         self.assertEqual(program("testnet load before")["root"], saved["root"])
+        program("testnet down")
+        program("testnet --detach")
         self.assert_contents(expected["snapshot"])
         program.reach("testnet/node0", saved["height"])
         self.assertEqual(program(f"query block {saved['height']} --node node0")["state_root"], saved["root"])
