@@ -240,7 +240,7 @@ function troubleOf(endpoint, isVoting, blocksPerSecond, now) {
   }
   if (!status) return undefined;
   if (status.alarm) return 'diverged';
-  if (problemsOf(status).some(({ kind }) => kind === 'needs_upgrade')) return 'outdated';
+  if (status.problem_details.some(({ kind }) => kind === 'needs_upgrade')) return 'outdated';
   if (status.sync) return 'joining';
   if (isBehind(endpoint, blocksPerSecond)) return 'behind';
   // When the chain stands still, no node is ready.
