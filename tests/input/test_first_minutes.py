@@ -122,24 +122,16 @@ class FirstMinutes(Scene):
         program(command)
         program("status --wait 60 --dir fork")
 
-    def test_a_timeout_at_a_url_and_the_doctor_name_the_partition(self):
-        program = self.program
-        status = eventually("both nodes are ready", lambda: program("status node0 node1 --ready"))
-        program("testnet partition node1")
-        try:
-            _, sent = program.run(f"tx transfer carol bob 1 --timeout 1 --node {status['nodes'][0]['http']}")
-            self.assertIn("partition: node1", sent["error"]["message"])
-            self.assertIn(b"FAULT  partition: node1", program.execute("doctor").stdout)
-        finally:
-            program("testnet heal")
-        program("tx transfer bob carol 1")
-
-    def test_a_timeout_names_what_has_stalled_the_chain(self):
+    def test_a_timeout_and_the_doctor_name_what_has_stalled_the_chain(self):
         program = self.program
         for fault, cause in (("partition", "partition: node1"), ("pause", "node1 is paused")):
             eventually("both nodes are ready", lambda: program("status node0 node1 --ready"))
             program(f"testnet {fault} node1")
             try:
+                if fault == "partition":
+                    _, sent = program.run(f"tx transfer carol bob 1 --timeout 1 --node {program.url('testnet/node0')}")
+                    self.assertIn(cause, sent["error"]["message"])
+                    self.assertIn(f"FAULT  {cause}", program.execute("doctor").stdout.decode())
                 _, sent = self.elsewhere.run("tx transfer dave bob 1 --again --timeout 1 --node node0 --dir ../testnet")
                 self.assertIn(cause, sent["error"]["message"])
                 self.follow(self.elsewhere, sent["error"])

@@ -19,9 +19,6 @@ class Slips(Books):
     def refusal(self, text, options=""):
         return "{message}: {help}".format(**self.pay(text, f"--label tried --dry-run {options}", 1)["error"])
 
-    def test_a_currency_in_its_own_column_rules_out_a_decimal_comma(self):
-        self.assertEqual(self.total("to,amount,id,currency\nbob,12,3,USD"), 1200)
-
     def test_a_foreign_currency_is_found_under_other_names(self):
         for column, currency in (("unit", "HUF"), ("unit", "euros"), ("payment_currency", "JPY"), ("Waehrung", "EUR")):
             self.assertIn(currency, self.refusal(f"to;amount;{column}\nbob;120;{currency}", "--unit USD"))
@@ -31,8 +28,7 @@ class Slips(Books):
     def test_a_comma_that_may_be_inside_an_amount(self):
         head = "to,amount,memo\nbob,"
         for cells in ("12,50", "12,5", "$12,50", "12,50 USD", "1,500", "1,234.50", "1 234,50"):
-            self.assertIn("ambiguous", self.refusal(head + cells, "--unit USD"), cells)
-        self.assertIn("--trust-columns", self.refusal(head + "12,50", "--unit USD"))
+            self.assertRegex(self.refusal(head + cells, "--unit USD"), "ambiguous.*--trust-columns", cells)
         self.assertEqual(self.total(head + "12,50", "--unit USD --trust-columns"), 1200)
         self.assertEqual(self.total(head + '"12,50"', "--unit USD"), 1250)
         for cells in ('"12",50', '12,"50"', "12.00,50", "12,2026", "12,3 chairs"):
@@ -40,6 +36,7 @@ class Slips(Books):
 
     def test_rows_with_one_reading_are_paid(self):
         for text, options, total in (
+            ("to,amount,id,currency\nbob,12,3,USD", "", 1200),
             ("to,amount,id\nbob,1250,1", "--raw", 1250),
             ("to,amount,memo\nbob,12,50", "--raw", 12),
             ("to,amount,fee,memo\nbob,1250,0,steel", "--unit USD", 125000),
@@ -129,7 +126,7 @@ class Slips(Books):
         program("keys export spare bare --plain --passphrase-file words")
         texts.append((program.folder / "bare").read_text())
         self.assertIn(seed, texts[-1])
-        for number, text in enumerate(texts):
+        for number, text in enumerate(dict.fromkeys(texts)):
             (program.folder / "copy").write_text(text)
             imported = program(f"keys import key{number} copy --dir elsewhere --passphrase-file words")
             self.assertEqual(imported["address"], self.address_of("dave"))

@@ -2,14 +2,17 @@
 
 import json
 import re
+import shutil
 
 from harness.program import BURNER, fetch
 from harness.proxy import proxy
 from harness.scene import Scene
 
-from tintype import SecretKey
+from tintype import SecretKey, format_address
 
 OFFLINE = "--sign-only --nonce 0 --last-valid 9999"
+# Its address is a point of the curve, like half of all addresses, and so passes for a public key.
+AMBIGUOUS = SecretKey("04" * 32)
 
 
 class Refusals(Scene):
@@ -20,6 +23,9 @@ class Refusals(Scene):
 
     def balance(self, account):
         return self.program(f"query account {account}")["balance"]
+
+    def key(self, file):
+        return SecretKey.load(self.program.folder / "testnet" / file)
 
     def parameters(self, testnet="testnet"):
         return self.program.read(f"{testnet}/genesis.json")["parameters"]
@@ -37,6 +43,8 @@ class WithoutUnit(Refusals):
         program, key = self.program, SecretKey.create()
         program("keys add spare")
         program("init --dir solo")
+        program.write("batch.json", [{"kind": "transfer", "to": key.address, "amount": 5}])
+        (program.folder / "accounts.csv").write_text(f"address,balance\n{key.address},5\n")
         nonce = program("query account alice")["nonce"]
         for line in (
             "tx transfer alice {address} 5 --yes",
@@ -63,8 +71,6 @@ class WithoutUnit(Refusals):
             "testnet --dir other --accounts-file accounts.csv --detach",
             "restore testnet/node0 --label again --validator paris={key} --dry-run",
         ):
-            program.write("batch.json", [{"kind": "transfer", "to": key.address, "amount": 5}])
-            (program.folder / "accounts.csv").write_text(f"address,balance\n{key.address},5\n")
             error = self.refusal(line.format(address=key.address, key=key.public_key), "new_address")
             # A checksum over a wrong digit would make it look right.
             self.assertNotRegex(str(error), r"tt(pub)?1\w")
@@ -81,6 +87,72 @@ class WithoutUnit(Refusals):
         program(f"tx member add {node['public_key_text']}")
         self.assertEqual(program("query members")["members"], [node["public_key"]])
         program(f"tx validator remove {key.public_key} --from node0 {OFFLINE}")
+
+    def test_a_recipient_that_is_something_else_is_refused(self):
+        program, bob = self.program, self.key("keys/bob")
+        created = program(f"tx transfer alice {AMBIGUOUS.address_bech32} 1,000")
+        nonce = program("query account alice")["nonce"]
+        mistyped = bob.address_bech32[:-1] + ("p" if bob.address_bech32.endswith("q") else "q")
+        keys = (bob.public_key_bech32, bob.public_key, AMBIGUOUS.public_key)
+        for to in (mistyped, *keys, created["id"], created["block_hash"]):
+            for line in (f"tx transfer alice {to} 5", f"testnet fund {to} 5", f"tx space create s --writer {to}"):
+                self.refusal(line, "invalid_address")
+        self.refusal(f"tx validator add {AMBIGUOUS.address}", "not_a_node", 3)
+        self.assertEqual(program("query account alice")["nonce"], nonce)
+        self.assertEqual(program(f"tx transfer alice 0x{AMBIGUOUS.address} 8")["new_accounts"], [])
+        self.assertEqual(self.balance(AMBIGUOUS.address), 1008)
+
+    def test_a_key_file_signs_only_for_its_own_name(self):
+        self.program("keys export bob bob.key")
+        for sender in ("alice", "alce"):
+            self.refusal(f"tx transfer {sender} carol 8 --key bob.key", "usage")
+        new = "09" * 32
+        paid = self.program.execute(f"tx transfer bob {new} 1 --new-address --key bob.key")
+        self.assertEqual(paid.returncode, 0, paid.stderr)
+        self.assertIn(format_address(new), paid.stderr.decode())
+        self.refusal("keys add Bob", "exists", 1)
+
+    def test_a_secret_is_never_signed_or_shown(self):
+        local, remote = self.key("keys/bob").seed, SecretKey("4d" * 32).seed
+        (self.program.folder / "seed").write_text(local)
+        nonce = self.program("query account alice")["nonce"]
+        for line in (
+            f"tx transfer alice {local} 1",
+            f"tx transfer alice {remote} 1",
+            f"tx transfer alice {local}x 1",
+            f"tx transfer {local} bob 1",
+            f"tx transfer alice bob {local}",
+            f"tx transfer alice bob 1 --key {local}",
+            f"tx validator add {local}",
+            f"tx validator remove {local}",
+            "tx put notes k --value-file seed",
+            "tx batch seed",
+            f"query account {local}",
+            f"query tx {local}",
+            f"keys import other 0x{local}",
+            f"keys add {local}",
+            f"genesis paris={local}",
+        ):
+            done = self.program.execute(line)
+            self.assertIn(done.returncode, (1, 2, 3), line)
+            self.assertNotRegex((done.stdout + done.stderr).decode(), f"{local[8:24]}|{remote[8:24]}", line)
+        self.assertEqual(self.program("query account alice")["nonce"], nonce)
+
+    def test_a_genesis_takes_no_address_for_a_key_and_no_key_for_an_address(self):
+        program, paris, rome = self.program, SecretKey("01" * 32), SecretKey("02" * 32)
+        program(f"genesis rome={AMBIGUOUS.address} --new-address --out ambiguous.json")
+        line = f"genesis --out made.json paris={paris.public_key_bech32}"
+        for rest in (
+            f"rome={rome.address_bech32}",
+            f"rome={AMBIGUOUS.address} --account a={AMBIGUOUS.address}=1 --new-address",
+            f"--account a={paris.public_key}=1 --new-address",
+            f"--account a={paris.seed}=1 --new-address",
+            f"--account a={rome.address_bech32}=1,5",
+        ):
+            program(f"{line} {rest}", 2)
+        program(f"{line} --account a={rome.address_bech32}=1,000")
+        accounts = program.read("made.json")["accounts"]
+        self.assertEqual(accounts, [{"name": "a", "address": rome.address, "balance": 1000}])
 
     def test_a_program_is_paid_only_by_its_prefix(self):
         self.program.write("erin.json", [{"kind": "transfer", "to": "erin", "amount": 900}])
@@ -137,6 +209,7 @@ class WithUnit(Refusals):
         euros, cents = re.findall(r"[\d.]+EUR", self.refusal("tx transfer alice carol 50", "usage")["help"])
         program.write("cents.json", [{"kind": "transfer", "to": "carol", "amount": one} for one in (50, "7", "1EUR")])
         program.write("signed.json", program(f"tx transfer dave carol 50 --raw {OFFLINE}"))
+        carol = f"{program.url('testnet/node0')}/v1/accounts/{self.key('keys/carol').address}"
         for line, paid in (
             (f"tx transfer alice carol {euros}", 5000),
             (f"tx transfer alice carol {cents}", 50),
@@ -146,9 +219,9 @@ class WithUnit(Refusals):
             ("tx batch cents.json", 157),
             ("tx send signed.json", 50),
         ):
-            before = self.balance("carol")
+            before = fetch(carol)["balance"]
             program(line)
-            self.assertEqual(self.balance("carol") - before, paid, line)
+            self.assertEqual(fetch(carol)["balance"] - before, paid, line)
         deposit = program("tx parameter entry_deposit 0.02EUR --dry-run")["approval"]
         self.assertTrue(deposit["quorum"])
 
@@ -197,6 +270,30 @@ class Governance(Refusals):
         program(advice)
         program("tx network open")
         self.assertFalse(program("query members")["private"])
+
+    def test_a_change_that_would_stall_the_chain_needs_force(self):
+        program, here = self.program, "--dir four"
+        program.start_testnet(here)
+        self.addCleanup(program, f"testnet down {here}")
+        # A follower of spaces starts from a snapshot.
+        program(f"snapshot take {here}")
+        program(f"testnet add follower --space notes {here}")
+        program(f"testnet stop node3 {here}")
+        follower, node2 = (SecretKey.load(program.folder / f"four/{node}/key") for node in ("follower", "node2"))
+        program.write("change.json", [{"kind": "approve_validator", "public_key": "node2", "power": 0}])
+        # As on a host that has only its own key.
+        key = shutil.copy(program.folder / "four/node0/key", program.folder / "node0.key")
+        remote = f"--timeout 1 --key {key} --node {program.url('four/node0')} --dir ."
+        for line in (
+            f"tx validator remove node2 {here}",
+            f"tx validator remove {node2.address} {remote}",
+            f"tx batch change.json --from node0 {here}",
+            f"tx validator add {SecretKey.create().public_key_bech32} --timeout 1 {here}",
+            f"tx validator add {follower.public_key} --new-address {remote}",
+        ):
+            self.assertIn("not running", str(self.refusal(line, "no_quorum", 3)))
+        program(f"tx validator remove node2 --force --from node0 {here}")
+        program(f"tx validator remove node3 {here}")
 
     def test_an_upgrade_is_committed_only_if_a_header_shows_it(self):
         program = self.program
