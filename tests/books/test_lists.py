@@ -53,14 +53,23 @@ class FourValidators(Books):
             self.assertLessEqual(sums(rows).items(), dict(paid).items())
         self.assert_has(program("mirror verify ledger.sqlite"), ok=True, complete=True, differences=[])
 
+
+class OneValidator(Books):
+    @classmethod
+    def prepare(cls):
+        file = cls.program.folder / "accounts.csv"
+        file.write_text("address,balance\n{},{}\n".format(*HOLDERS[0]))
+        cls.program.start_testnet("--validators 1 --accounts-file accounts.csv --new-address")
+        cls.program("tx fees --per-kib 3 --collector dave")
+
     def test_the_summary_is_what_the_list_costs_and_a_used_label_refuses_other_rows(self):
         rows, bob = [*payments("summary", 130), (HOLDERS[0][0], 0)], self.address_of("bob")
         line = f"tx pay {self.save('summary.csv', rows)} --label summary --from bob --new-address"
-        before, summary = self.balances()[bob], self.program(f"{line} --dry-run")["summary"]
+        before, summary = self.balance(bob), self.program(f"{line} --dry-run")["summary"]
         self.assert_has(summary, total=sum(sums(rows).values()), new_accounts=104, balance=before)
         self.assert_has(self.program(line), rows=131, done=131, already_done=0, failed=0)
         spent = summary["total"] + summary["fees"] + summary["deposits"]
-        eventually("bob has paid what the summary said", lambda: self.balances()[bob] == before - spent)
+        self.assertEqual(self.balance(bob), before - spent)
         self.assert_has(self.program(line), done=0, already_done=131)
         for others in (rows[::-1], rows[1:], [*rows[:-1], (HOLDERS[0][0], 1)]):
             self.assert_fails(f"tx pay {self.save('other.csv', others)} --label summary --from bob", 3, "label_used")
@@ -160,7 +169,7 @@ class FourValidators(Books):
         collected = program("query statement dave")
         self.assert_has(collected, opening=1_000_000, proven=proven)
         self.assertEqual([line["from"] for line in collected["lines"]].count(gina), 3)
-        url, fee = program.url("testnet/node1"), {"kind": "fee", "from": gina, "to": dave, "amount": 1}
+        url, fee = program.url("testnet/node0"), {"kind": "fee", "from": gina, "to": dave, "amount": 1}
         movements = [{"kind": "deposit", "from": gina, "to": None, "amount": 1}, fee]
         events = program.spawn(f"events --account gina --from {written['height']}")
         for shown in (

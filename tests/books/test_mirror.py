@@ -6,7 +6,7 @@ import sqlite3
 from contextlib import closing
 from datetime import UTC, datetime
 
-from harness.books import Books, address, payments
+from harness.books import Books, address, payments, transfer_in_each_block
 from harness.program import ROOT, eventually, example, stop, text_of
 
 LARGE = 2**63 + 5
@@ -219,15 +219,13 @@ class Years(Books):
         program("tx fees --per-kib 3 --collector dave")
         self.mirror("whole.sqlite")
         self.mirror("stale.sqlite")
-        for _ in range(30):
-            height = program("tx transfer carol bob 1")["height"]
+        height = transfer_in_each_block(program, "carol", 30)
         self.back_up(height, lambda: program("backup verify backups")["blocks_from"] == 1)
         program("testnet down")
         program("testnet --detach --keep-blocks 16")
-        for count in range(30):
-            height = program("tx transfer carol bob 1")["height"]
-            if count % 6 == 5:
-                self.back_up(height)
+        for _ in range(5):
+            height = transfer_in_each_block(program, "carol", 6)
+            self.back_up(height)
         stale = self.program("mirror verify stale.sqlite --no-strict")["height"]
         eventually("the node prunes", lambda: program.status("testnet/node0")["earliest_block"] > stale + 1)
 
@@ -267,9 +265,9 @@ class Years(Books):
         with closing(sqlite3.connect(program.folder / "whole.sqlite")) as sql:
             fees = sql.execute("SELECT sum(amount) FROM movements WHERE kind = 'fee'").fetchone()
         self.assertEqual(fees, (self.balances("--dir restored")[self.address_of("dave")] - 1_000_000,))
-        self.assert_fails(f"query statement {early[0][0]} --dir restored", 4, "incomplete")
-        advice = program(f"query statement {early[0][0]} --dir restored", 4)["error"]["help"].split("`tintype ")
-        for line in advice[1:]:
+        refused = program(f"query statement {early[0][0]} --dir restored", 4)["error"]
+        self.assertEqual(refused["code"], "incomplete")
+        for line in refused["help"].split("`tintype ")[1:]:
             program(line.split("`")[0].replace("OLD_GENESIS", "testnet/genesis.json").replace("OLD", "backups"))
         self.assert_has(self.mirror("all.sqlite --dir restored"), complete=True)
         restored = program(f"query statement {early[0][0]} --dir restored --allow-incomplete")
@@ -298,7 +296,7 @@ class WentBack(Books):
         self.program("tx transfer alice bob 1")
         height = self.mirror("ledger.sqlite")["height"]
         self.program("testnet load early")
-        eventually("the chain is ahead", lambda: self.program("tx transfer alice bob 2")["height"] > height + 3)
+        transfer_in_each_block(self.program, "carol", height + 4)
         self.assertEqual(self.mirror("ledger.sqlite", 4)["error"]["code"], "chain_went_back")
         self.program(f"snapshot export {self.program('snapshot take --local')['height']} later.tintype")
         self.assertEqual(self.mirror("ledger.sqlite --from later.tintype", 4)["error"]["code"], "chain_went_back")

@@ -4,7 +4,7 @@ import json
 import sqlite3
 from contextlib import closing
 
-from harness.books import Books
+from harness.books import Books, transfer_in_each_block
 from harness.program import eventually, stop
 
 
@@ -56,7 +56,7 @@ class Parts(Sources):
         stop(backup)
         last = program("backup verify backups")["to"]
         # More blocks than one step lists.
-        eventually("the gap is long", lambda: program("bench --rate 200 --seconds 1") and self.pay() > last + 270)
+        transfer_in_each_block(program, "alice", 270)
         self.export("state.tintype")
         self.assertEqual(self.mirror("parts.sqlite --from state.tintype")["gaps"][0]["from"], 1)
         self.assertEqual(self.mirror("parts.sqlite --from backups")["gaps"][0]["from"], last + 1)
@@ -72,7 +72,7 @@ class Abandoned(Sources):
         self.pay()
         height = self.mirror("ledger.sqlite")["height"]
         self.program("testnet load early")
-        eventually("the chain is ahead", lambda: self.pay(2) > height + 3)
+        transfer_in_each_block(self.program, "carol", height + 4)
         self.export("later.tintype")
         warning = f"a gap follows block {height}"
         self.assertIn(warning, self.program.execute("mirror ledger.sqlite --once --from later.tintype").stderr.decode())

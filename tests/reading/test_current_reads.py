@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from dataclasses import replace
 from typing import Any
 
+from harness.books import transfer_in_each_block
 from harness.fixtures import set_clock
 from harness.program import Program, request, text_of
 from harness.proxy import proxy
@@ -190,8 +191,8 @@ class ChainSetBack(Scene):
         url, bob = program.url("testnet/node0"), program("keys show bob")["address"]
         program(f"remote add api {url} --dir desk")
         program("testnet save start")
-        for _ in range(30):
-            paid = program("tx transfer alice bob 1")
+        transfer_in_each_block(program, "alice", 29)
+        paid = program("tx transfer alice bob 1")
         self.assert_has(program(f"query account {bob} --dir desk"), balance=1_000_030)
         shutil.copytree(program.folder / "desk", program.folder / "elsewhere")
         program("testnet load start")

@@ -25,6 +25,12 @@ def javascript(urls, genesis, body):
     return json.loads(subprocess.check_output(command, timeout=TIMEOUT_SECONDS))
 
 
+def unhurry(program, node):
+    """A node whose tests only read needs no quick empty blocks."""
+    file = program.folder / node / "tintype.toml"
+    file.write_text(re.sub(r"idle_block_interval_ms = \d+", "idle_block_interval_ms = 1000", file.read_text()))
+
+
 class Newcomers(Scene):
     """As in the tour. Both nodes that join come before `node0` in the order of the testnet."""
 

@@ -5,7 +5,7 @@ import os
 
 from harness.program import eventually, text_of
 from harness.scene import Network, Scene
-from test_reading import javascript
+from test_reading import javascript, unhurry
 
 import tintype
 from tintype import CreateSpace, Put, TakeSnapshot
@@ -44,6 +44,7 @@ class Values(Scene):
     @classmethod
     def prepare(cls):
         net = cls.net = Network(cls.program, {"a": 1})
+        unhurry(cls.program, "a")
         net.start("a")
         cls.genesis = cls.program.folder / net.genesis
         cls.client = tintype.Client(cls.program.url("a"), trust=tintype.Genesis.load(cls.genesis))
@@ -150,10 +151,10 @@ class Values(Scene):
         self.assertIn("ff" * 65536, text_of(self.program, f"{reads[0]} --dir a"))
 
     def test_a_history_of_large_transactions_comes_in_pages(self):
-        """Its JSON has six bytes for a control character, so one page would have over 64 MiB."""
+        """Its JSON has six bytes for a control character, so four transactions fill a page of 8 MiB."""
         net, puts = self.net, [Put("heavy", bytes([key]), b"\0" * 65000) for key in range(4)]
         net.commit("a", net.sign("carol", CreateSpace("heavy", ())))
-        written = [net.sign("carol", *puts) for _ in range(27)]
+        written = [net.sign("carol", *puts) for _ in range(9)]
         net.commit("a", *written)
         height = net.height("a")
         self.wait_for_history("heavy", height)

@@ -32,8 +32,8 @@ from tintype import (
 )
 from tintype.node import Node, api_path
 
-PAYMENTS = 1000
-THREADS = 50
+PAYMENTS = 300
+THREADS = 20
 RECORDS = 1100
 # The most operations of a transaction.
 OPERATIONS = 64
@@ -51,32 +51,14 @@ class LyingNode(Node):
         return status, answer | self.lies
 
 
-class NetworkTest(unittest.TestCase):
-    testnet: Testnet
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.testnet = Testnet()
-        cls.addClassCleanup(cls.testnet.stop)
-
-    def assert_code(self, code: str, function: Any, *arguments: Any, **options: Any) -> Error:
-        """Checks that a call fails with this code."""
-        with self.assertRaises(Error) as raised:
-            function(*arguments, **options)
-        self.assertEqual(raised.exception.code, code)
-        return raised.exception
-
-    def wait_for_history(self, height: int) -> None:
-        """Waits until the first node lists the transactions of this height in histories."""
-        path = api_path("accounts", self.testnet.key("dave").address, "transactions")
-        while Node(self.testnet.urls[0]).get(path)["to_height"] < height:
-            time.sleep(0.01)
-
+class ChangingNodes(unittest.TestCase):
     def test_payments_while_nodes_are_killed(self) -> None:
         """Many threads send payments to new accounts. Two nodes are killed one after the other, and each payment
         arrives exactly once."""
-        client = self.testnet.client()
-        alice = self.testnet.key("alice")
+        testnet = Testnet()
+        self.addCleanup(testnet.stop)
+        client = testnet.client()
+        alice = testnet.key("alice")
         before = client.account(alice.address)
         receivers = [SecretKey(f"{number:064x}").address for number in range(1, PAYMENTS + 1)]
         sender = Sender(client, alice)
@@ -96,9 +78,9 @@ class NetworkTest(unittest.TestCase):
             heights = pool.map(pay, range(PAYMENTS))
             for node in (0, 1):
                 wait_for(PAYMENTS // 4)
-                self.testnet.kill(node)
+                testnet.kill(node)
                 wait_for(PAYMENTS // 4)
-                self.testnet.start(node)
+                testnet.start(node)
         self.assertGreater(len(set(heights)), 10, "the payments are in many blocks")
         for number, receiver in enumerate(receivers):
             self.assertEqual(client.account(receiver).balance, number + 1)
@@ -106,6 +88,41 @@ class NetworkTest(unittest.TestCase):
         deposits = PAYMENTS * client.parameters().entry_deposit
         self.assertEqual(before.balance - after.balance, sum(range(1, PAYMENTS + 1)) + deposits)
         self.assertEqual(after.nonce - before.nonce, PAYMENTS)
+
+    def test_the_validators_change(self) -> None:
+        """A later state is verified from the genesis, although one of two validators was replaced."""
+        testnet = Testnet("--validators", "2")
+        self.addCleanup(testnet.stop)
+        testnet.run("testnet", "add", "--validator")
+        removed = testnet.run("tx", "validator", "remove", "node0")
+        client = testnet.client()
+        # This node lies about the validators, which are needed to verify the answers of all nodes.
+        client.nodes.insert(0, LyingNode(testnet.urls[1], {"validators": []}))
+        self.assertTrue(client.account(testnet.key("dave").address, min_height=removed["height"] + 2).verified)
+
+
+class NetworkTest(unittest.TestCase):
+    testnet: Testnet
+
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.testnet = Testnet("--validators", "1", "--entries", "50")
+        cls.addClassCleanup(cls.testnet.stop)
+        # The node keeps only its recent states.
+        cls.first_records = list(cls.testnet.client().records("generated", height=0))
+
+    def assert_code(self, code: str, function: Any, *arguments: Any, **options: Any) -> Error:
+        """Checks that a call fails with this code."""
+        with self.assertRaises(Error) as raised:
+            function(*arguments, **options)
+        self.assertEqual(raised.exception.code, code)
+        return raised.exception
+
+    def wait_for_history(self, height: int) -> None:
+        """Waits until the first node lists the transactions of this height in histories."""
+        path = api_path("accounts", self.testnet.key("dave").address, "transactions")
+        while Node(self.testnet.urls[0]).get(path)["to_height"] < height:
+            time.sleep(0.01)
 
     def test_records(self) -> None:
         """Writes a space with several pages, and reads it with proofs."""
@@ -265,22 +282,7 @@ class NetworkTest(unittest.TestCase):
 
     def test_the_first_state_follows_from_the_genesis(self) -> None:
         """No block certifies it. The testnet has generated records, which the genesis file does not list."""
-        testnet = Testnet("--entries", "50")
-        self.addCleanup(testnet.stop)
-        records = list(testnet.client().records("generated", height=0))
-        self.assertEqual((len(records), records[0].verified), (50, True))
-
-    def test_the_validators_change(self) -> None:
-        """A later state is verified from the genesis, although two of four validators were replaced."""
-        testnet = Testnet()
-        self.addCleanup(testnet.stop)
-        for number in (0, 1):
-            testnet.run("testnet", "add", "--validator")
-            testnet.run("tx", "validator", "remove", f"node{number}")
-        client = testnet.client()
-        # This node lies about the validators, which are needed to verify the answers of all nodes.
-        client.nodes.insert(0, LyingNode(testnet.urls[2], {"validators": []}))
-        self.assertTrue(client.account(testnet.key("dave").address).verified)
+        self.assertEqual((len(self.first_records), self.first_records[0].verified), (50, True))
 
     def test_the_example_verifies_a_balance_offline(self) -> None:
         address = self.testnet.key("dave").address

@@ -1,4 +1,4 @@
-"""A testnet of four validators, with clients and keys for it."""
+"""A testnet, with clients and keys for it."""
 
 from __future__ import annotations
 

@@ -8,8 +8,9 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from harness.program import eventually
-from harness.scene import Scene
+from harness.program import Program, eventually, fetch
+from harness.scene import LAST_VALID, Scene
+from tintype import SecretKey, Transaction, Transfer
 
 Payments = list[tuple[str, int]]
 
@@ -28,6 +29,18 @@ def sums(rows: Payments) -> dict[str, int]:
     for to, amount in rows:
         total[to] += amount
     return dict(total)
+
+
+def transfer_in_each_block(program: Program, sender: str, count: int) -> int:
+    """Pays bob 1 in so many blocks of the testnet, without the cost of commands. Returns the last height."""
+    key, bob = (SecretKey.load(program.folder / "testnet/keys" / name) for name in (sender, "bob"))
+    url, chain = program.url("testnet/node0"), program.status("testnet/node0")["chain_id"]
+    first = fetch(f"{url}/v1/accounts/{key.address}")["next_nonce"]
+    for nonce in range(first, first + count):
+        signed = Transaction.sign(key, chain, nonce, LAST_VALID, (Transfer(bob.address, 1),))
+        [answer] = fetch(f"{url}/v1/transactions?wait=30", [signed.encoded.hex()])
+        assert answer["status"] == "committed", answer
+    return int(answer["height"])
 
 
 class Books(Scene):
@@ -57,12 +70,11 @@ class Books(Scene):
         return {one["address"]: one["balance"] for one in self.program(f"query accounts {options}")["accounts"]}
 
     def assert_paid(self, rows: Payments, options: str = "") -> None:
-        def agree() -> bool:
+        def with_all_payments() -> dict[str, int] | None:
             found = self.balances(options)
-            return all(found.get(to, 0) >= total for to, total in sums(rows).items())
+            return found if all(found.get(to, 0) >= total for to, total in sums(rows).items()) else None
 
-        eventually("a node has all payments", agree)
-        found = self.balances(options)
+        found = eventually("a node has all payments", with_all_payments)
         self.assertEqual({to: found.get(to) for to in sums(rows)}, sums(rows))
 
     def address_of(self, name: str) -> str:
