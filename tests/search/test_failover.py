@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from types import SimpleNamespace
 
+from forks import local_user_of
 from harness.hosts import network
 from harness.program import TIMEOUT_SECONDS, binary, eventually, request
 from harness.proxy import proxy
@@ -51,10 +52,10 @@ def pay(user, key_file, to, count=1, seconds=PATIENT_SECONDS):
 
 class Users(Scene):
     def user(self, name, urls, trusts=True, program=None):
-        program = program or self.program
+        start, program = (user_of, program) if program else (local_user_of, self.program)
         desk = program.folder / "desk"
         net = SimpleNamespace(program=program, genesis_file=desk / "genesis.json" if trusts else "unverified")
-        user = user_of(name, net, desk, urls)
+        user = start(name, net, desk, urls)
         if name in LIBRARIES:
             self.addCleanup(user.close)
         return user
@@ -351,7 +352,7 @@ class OtherPlaces(Users):
             with self.subTest(name):
                 [sent] = pay(self.user(name, [url], program=program), key, new_address())
                 self.assert_has(sent, status="committed")
-                refused = pay(self.user(name, [url, "https://192.0.2.1"], program=program), key, new_address())
+                refused = pay(self.user(name, [url, f"https://{host.address}"], program=program), key, new_address())
                 self.assertEqual((refused[0] if name == "rust" else refused)["error"]["code"], "seeded_key")
 
     def test_an_ipv6_address_without_a_port(self):
