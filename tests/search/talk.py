@@ -11,6 +11,7 @@ from threading import Lock
 from types import SimpleNamespace
 from typing import Any
 
+from forks import local_user_of
 from harness.fixtures import set_clock
 from harness.program import TIMEOUT_SECONDS, Program, eventually, fetch
 from harness.proxy import proxy
@@ -18,7 +19,7 @@ from harness.scene import LAST_VALID
 from liar import HONEST, Liar, Lie, Reply
 from nodes import command
 from orders import Verdict
-from users import SCRIPTED, CommandLine, User, order_for, user_of
+from users import SCRIPTED, CommandLine, User, order_for
 
 from tintype import Operation, SecretKey, Transaction, Transfer
 
@@ -96,7 +97,7 @@ class Talk(unittest.TestCase):
         urls = urls[: 1 + has_second_node]
         genesis = shutil.copy(self.chain.folder / "genesis.json", self.desk) if trusts else ""
         net: Any = SimpleNamespace(program=self.program, genesis_file=genesis)
-        self.user: User = user_of(self.name, net, self.desk, urls)
+        self.user: User = local_user_of(self.name, net, self.desk, urls)
 
     def use_own_clock(self) -> None:
         """Call it before `begin`."""
