@@ -11,7 +11,7 @@ from typing import Any
 from harness.program import eventually, text_of
 from harness.proxy import proxy
 from harness.scene import PAYEE, Network, Scene
-from test_reading import javascript
+from test_reading import javascript, unhurry
 
 import tintype
 from tintype import CreateSpace, Put
@@ -40,6 +40,7 @@ class Histories(Exports):
         program = cls.program
         net = cls.net = Network(program, {"a": 1, "late": 0, "filling": 0, "bare": 0})
         program.configure("bare", "history = true", "history = false")
+        unhurry(program, "a")
         net.start("a", "bare")
         early = net.payments("alice", 125)
         puts = [net.sign("bob", CreateSpace("notes", ()))]
@@ -183,11 +184,12 @@ class Pending(Exports):
         self.assertIn("--allow-incomplete", self.refusal(both))
         self.assertEqual(self.rows(f"{both} --allow-incomplete"), [])
 
-        # The JSON has six bytes for a control character, so these need more than 64 MiB.
+        # The JSON has six bytes for a control character, so four of these fill a page of 8 MiB.
         puts = [Put("heavy", bytes([1 + key]), b"\0" * 60_000) for key in range(4)]
-        sent = [net.sign("alice", *puts) for _ in range(36)] + net.payments("bob", 70)
-        net.send("a", sent[:36])
-        net.send("a", sent[36:])
+        sent = [net.sign("alice", *puts) for _ in range(7)] + net.payments("bob", 99)
+        net.send("a", sent[:7])
+        net.send("a", sent[7:])
+        self.assertLess(len(net.get("a", "transactions?limit=100")["transactions"]), 6)
         line, oldest_first = f"query pending --dir a --node {program.url('a')}", [one.id for one in sent]
         self.assertEqual(self.column(line), oldest_first)
         listed = program(f"{line} --limit 6")

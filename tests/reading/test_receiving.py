@@ -10,6 +10,7 @@ from typing import Any
 from harness.program import HTTP, TIMEOUT_SECONDS, eventually, request, stop
 from harness.proxy import proxy
 from harness.scene import PAY, PAYEE, Network, Scene
+from test_reading import unhurry
 
 import tintype
 from tintype import Transfer, memo
@@ -57,23 +58,19 @@ class Payments(Streams):
 
     @classmethod
     def prepare(cls) -> None:
-        net = cls.net = Network(cls.program, {"a": 1, "b": 1})
-        net.start("a", "b")
+        net = cls.net = Network(cls.program, {"a": 1})
+        unhurry(cls.program, "a")
+        net.start("a")
         cls.url, bob = cls.program.url("a"), net.keys["bob"].address
         net.commit("a", net.sign("alice", tintype.deploy("payer", payer())))
-
-        def commit_in_one_block() -> int | None:
-            rows = (Transfer(bob, 5), memo(MEMO), PAY, Transfer(bob, 0), Transfer(bob, 7))
-            batch = net.sign("alice", *rows, text_put(tintype.Reference(f"INV-{net.nonces['alice']}")))
-            calls = [net.sign("bob", tintype.call("payer", "pay", amount=4)) for _ in range(2)]
-            sent = [batch, net.sign("carol", Transfer(bob, 10**9)), *calls, net.sign("bob", Transfer(bob, 9))]
-            with net.paused("b"):
-                net.send("a", sent)
-            cls.batch = batch.id
-            first, *others = {net.block_of("a", one) for one in sent}
-            return None if others else first
-
-        cls.bob, cls.height = bob, eventually("one block has them all", commit_in_one_block)
+        rows = (Transfer(bob, 5), memo(MEMO), PAY, Transfer(bob, 0), Transfer(bob, 7))
+        batch = net.sign("alice", *rows, text_put(tintype.Reference("INV-1")))
+        calls = [net.sign("bob", tintype.call("payer", "pay", amount=4)) for _ in range(2)]
+        sent = [batch, net.sign("carol", Transfer(bob, 10**9)), *calls, net.sign("bob", Transfer(bob, 9))]
+        # The only validator gets the transactions of one request at once, and so proposes them together.
+        net.send("a", sent)
+        [cls.height] = {net.block_of("a", one) for one in sent}
+        cls.bob, cls.batch = bob, batch.id
         net.commit("a", net.sign("dave", Transfer(bob, 11)))
         cls.event = json.loads(cls.first_data(f"from={cls.height}&account={bob}&proof=true"))
 

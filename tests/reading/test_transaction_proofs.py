@@ -10,6 +10,7 @@ from harness.fixtures import set_clock
 from harness.program import eventually, fetch
 from harness.proxy import proxy
 from harness.scene import ACCOUNTS, PAYEE, Network, Scene
+from test_reading import unhurry
 from test_values import echo
 
 from tintype import call, deploy
@@ -26,6 +27,8 @@ class Paths(Scene):
     @classmethod
     def prepare(cls) -> None:
         net = Network(cls.program, dict.fromkeys("abcd", 1))
+        for node in "abcd":
+            unhurry(cls.program, node)
         net.start(*"abcd")
         payments = [one for sender in ACCOUNTS for one in net.payments(sender, 100)]
         with net.paused("c"), net.paused("d"):
