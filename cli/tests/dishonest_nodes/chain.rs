@@ -1,7 +1,7 @@
 //! A chain of two blocks, and a fake node that answers for it like a real one. Tests can tamper with the answers.
 
-use crate::server::{serve, status};
 use client::api;
+use harness::fake_node::{serve_json, status};
 use ledger::{
     block::{CommittedBlock, TransactionTree},
     codec,
@@ -150,7 +150,7 @@ impl Chain {
         tamper: impl Fn(&str, &mut Response) + Send + 'static,
     ) -> String {
         let chain = Arc::clone(self);
-        serve(move |target| {
+        serve_json(move |target| {
             let mut response = chain.answer(target);
             tamper(target, &mut response);
             response

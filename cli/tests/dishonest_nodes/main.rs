@@ -10,8 +10,6 @@
 mod chain;
 mod comparing;
 mod roots;
-#[path = "../../src/nodes/fake_node/server.rs"]
-mod server;
 
 use chain::{Chain, error};
 use harness::program::{Program, split_args, with_json};

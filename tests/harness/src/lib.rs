@@ -10,6 +10,7 @@
     reason = "failed tests panic and print the nodes' logs"
 )]
 
+pub mod fake_node;
 #[path = "../../../p2p/tests/loopback/free_ports.rs"]
 pub mod free_ports;
 #[cfg(feature = "testnet")]

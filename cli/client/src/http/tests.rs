@@ -13,20 +13,11 @@ fn a_refused_connection_is_unreachable() {
 
 #[test]
 fn a_read_is_repeated_once_if_the_node_closes_the_connection() {
-    use std::io::{self, BufRead, Write};
-    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let client = Client::new("n", &listener.local_addr().unwrap().to_string());
-    let server = std::thread::spawn(move || {
-        for answer in ["", "", "", "HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\n7"] {
-            let (mut stream, _) = listener.accept().unwrap();
-            let mut lines = io::BufReader::new(&stream).lines();
-            lines.find(|line| line.as_ref().unwrap().is_empty());
-            stream.write_all(answer.as_bytes()).unwrap();
-        }
-    });
+    let mut answers = ["", "", "", "HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\n7"].into_iter();
+    let url = harness::fake_node::serve(move |_, _| answers.next().unwrap().into());
+    let client = Client::new("n", &url);
     assert_eq!(client.get::<u8>("/x").unwrap_err().code, "unreachable");
     assert_eq!(client.get::<u8>("/x").unwrap(), 7);
-    server.join().unwrap();
 }
 
 #[test]

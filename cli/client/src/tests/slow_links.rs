@@ -1,11 +1,8 @@
 //! A transfer ends when it is too slow, and not after a fixed time.
 
 use crate::{Client, ErrorKind, bulk};
-use std::{
-    io::{BufRead, BufReader, Read, Write},
-    net::TcpListener,
-    time::Duration,
-};
+use harness::fake_node;
+use std::{io::Read, time::Duration};
 
 const PATIENCE: Duration = Duration::from_secs(1);
 const STEP: Duration = Duration::from_millis(50);
@@ -13,29 +10,19 @@ const STEPS: usize = 30;
 
 /// A node that reads 8 kB of a body in each step. It answers `start`, and then `spaces` in each step.
 fn slow_node(start: &'static str, spaces: usize) -> Client {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let client = Client::new("node0", &listener.local_addr().unwrap().to_string());
-    std::thread::spawn(move || {
-        let mut reader = BufReader::new(listener.accept()?.0);
-        let mut head = String::new();
-        while reader.read_line(&mut head)? > 2 {}
-        let length = head
-            .lines()
-            .find_map(|line| line.strip_prefix("content-length: "));
-        let mut body = vec![0; length.map_or(0, |length| length.parse().unwrap())];
-        for part in body.chunks_mut(8000) {
+    let url = fake_node::listen(move |mut request| {
+        for part in vec![0; request.body_bytes()].chunks_mut(8000) {
             std::thread::sleep(STEP);
-            reader.read_exact(part)?;
+            request.connection.read_exact(part)?;
         }
-        let stream = reader.get_mut();
-        stream.write_all(start.as_bytes())?;
+        request.send(start)?;
         for _ in 0..STEPS * usize::from(spaces > 0) {
             std::thread::sleep(STEP);
-            stream.write_all(&vec![b' '; spaces])?;
+            request.send(vec![b' '; spaces])?;
         }
-        stream.write_all(b"\r\n\r\n[]")
+        request.send("\r\n\r\n[]")
     });
-    client
+    Client::new("node0", &url)
 }
 
 const HEAD: &str = "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n";

@@ -1,14 +1,13 @@
-//! A fake node for tests. It answers what the test tells it to.
-
-mod server;
+//! A client of the harness's fake node, for tests.
 
 use client::Client;
+use harness::fake_node::serve_json;
+pub use harness::fake_node::status;
 use serde_json::{Value, json};
-pub use server::status;
 
 /// Starts a fake node that returns `answer(path)`, or 404 if that is `None`.
 pub fn node(name: &str, answer: impl Fn(&str) -> Option<Value> + Send + 'static) -> Client {
-    let url = server::serve(move |path| match answer(path) {
+    let url = serve_json(move |path| match answer(path) {
         Some(answer) => (200, answer),
         None => {
             let error = json!({"code": "pruned", "message": "it is gone", "help": ""});
