@@ -1,7 +1,6 @@
 //! Approves changes as operators do who have only the folder of one node, with its key.
 
 use crate::{
-    load::Load,
     net::Testnet,
     program::{number, text, with_json},
     wait::eventually,
@@ -74,18 +73,19 @@ fn operators_with_one_key_each_change_the_chain() {
     parameters_are_pasted_and_signed_elsewhere(&operators);
     slips_are_refused(&operators);
 
-    let load = Load::start(&net);
     net.kill("node3");
     let absent = key(78).public_key().to_bech32();
     let fatal = format!("tx validator replace node2 {absent} --timeout 1");
     operators[0].fails(&fatal, 3, "no_quorum");
-    let mut keys = Vec::new();
+    let (mut keys, mut committed) = (Vec::new(), Vec::new());
     for n in (0..4).rev() {
         keys.insert(0, (format!("node{n}"), replace_key(&operators, n)));
+        committed.push(net.transfer("alice", "bob", 1));
+        // A node that follows one space trusts the validators of each snapshot for the next one,
+        // so only one key may change between two snapshots.
+        net.advance_to_snapshot(&["node0"]);
     }
-    load.wait_for(1);
-    let committed = load.finish();
-    net.assert_still_committed(&committed[committed.len() - 1..]);
+    net.assert_all_have(&committed, 4);
     assert_eq!(operators[1].validators(1), keys);
     operators[1].fails("tx transfer node1 node2 0", 2, "invalid_address");
     a_newcomer_has_its_name_on_all_nodes(&operators);
@@ -184,12 +184,12 @@ fn replace_key(operators: &[Operator<'_>; 4], n: usize) -> String {
     third.fails(&line, 3, "nothing_to_change");
 
     let name = format!("node{n}");
-    if net.node(&name)["state"] == "running" {
+    if net.node_dir(&name).is_running() {
         net.ok(&format!("testnet stop {name}"));
     }
     fs::rename(owner.dir().join("keys/next"), owner.dir().join("key")).unwrap();
     net.start(&name);
-    net.wait_for_node(&name, "votes with its new key", |node| {
+    net.wait_for_status(&name, |node| {
         node["voting"] == true && number(node, "height") >= from
     });
     new

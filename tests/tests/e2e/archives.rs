@@ -5,46 +5,28 @@ use crate::{
     net::Testnet,
     process::ChildProcess,
     program::{array, assert_has, number, split_args, text, with_json},
-    wait::eventually,
+    wait::{eventually, wait_for},
 };
 use harness::in_process::change_config;
-use node::config::NodeDir;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use std::{fs, path::PathBuf, process::Stdio};
 
 /// From its next start on, the node does not fetch the blocks that it has lost.
 fn turn_backfill_off(net: &Testnet, node: &str) {
-    let dir = NodeDir::new(net.dir().join(node));
-    change_config(&dir, |config| config.sync.backfill = false);
+    change_config(&net.node_dir(node), |config| config.sync.backfill = false);
 }
 
-/// Starts four validators with 5000 records. They take a snapshot every ten blocks.
+/// Starts a validator and a follower with 5000 records. They take a snapshot every ten blocks.
 fn up() -> Testnet {
-    Testnet::up_with("--snapshot-interval 10 --entries 5000")
-}
-
-/// Returns the height of the next snapshot. Tests cannot use fixed heights, because the chain grows while they run.
-fn next_snapshot(net: &Testnet) -> u64 {
-    (net.transfer("alice", "bob", 1).height / 10 + 1) * 10
-}
-
-/// Sends transfers until a node has a snapshot of this height or above. Returns the height of its newest one.
-fn transfer_until_snapshot(net: &Testnet, node: &str, height: u64) -> u64 {
-    while net.transfer("alice", "bob", 1).height <= height {}
-    let newest = |list: &Value| {
-        let all = array(list, "snapshots").iter();
-        all.map(|s| number(s, "height")).max()
-    };
-    let condition = format!("{node} has a snapshot of height {height} or above");
-    let line = format!("snapshot list --node {node}");
-    newest(&net.wait_for(&condition, &line, |list| newest(list) >= Some(height))).unwrap()
+    Testnet::up_with("--validators 1 --followers 1 --snapshot-interval 10 --entries 5000")
 }
 
 #[test]
 fn exported_snapshots_can_be_verified_compared_and_imported() {
     let net = up();
-    transfer_until_snapshot(&net, "node0", 10);
+    net.advance_to(10);
+    net.wait_for_snapshot("node0", 10);
     let [old, new] = ["old.tintype", "new.tintype"].map(|name| {
         let path = net.temp_path(name);
         path.to_str().unwrap().to_owned()
@@ -54,7 +36,8 @@ fn exported_snapshots_can_be_verified_compared_and_imported() {
         net.json(&args, 0)
     };
     export("10", &old);
-    transfer_until_snapshot(&net, "node0", 20);
+    net.advance_to(20);
+    net.wait_for_snapshot("node0", 20);
     let mut exported = export("20", &new);
     // Only an export knows the node's height. `verify` must repeat all other fields.
     let behind = exported.as_object_mut().unwrap().remove("blocks_behind");
@@ -123,67 +106,63 @@ fn damaged_files_are_rejected(net: &Testnet, file: &str) -> String {
     damaged_name
 }
 
-/// After `node3` has lost its data, it imports the valid file but not the damaged one.
+/// After `node1` has lost its data, it imports the valid file but not the damaged one.
 fn a_wiped_node_starts_from_the_file(net: &Testnet, valid: &str, damaged: &str, root: &Value) {
     let import =
-        |file: &str, exit_code: i32| net.json(&["snapshot", "import", file, "node3"], exit_code);
+        |file: &str, exit_code: i32| net.json(&["snapshot", "import", file, "node1"], exit_code);
     assert_eq!(import(valid, 1)["error"]["code"], "node_running");
-    net.ok("testnet stop node3");
-    turn_backfill_off(net, "node3");
-    let settings_file = net.dir().join("node3/tintype.toml");
+    net.ok("testnet stop node1");
+    turn_backfill_off(net, "node1");
+    let settings_file = net.dir().join("node1/tintype.toml");
     let settings = fs::read(&settings_file).unwrap();
-    net.wipe("node3");
+    net.wipe("node1");
     assert_eq!(import(damaged, 4)["error"]["code"], "verification_failed");
     let imported = import(valid, 0);
     assert_eq!(imported["root"], *root);
     fs::write(settings_file, settings).unwrap();
-    net.start("node3");
-    net.assert_goes_on(4);
-    let list = net.ok("snapshot list --node node3");
+    net.start("node1");
+    net.assert_goes_on(2);
+    let list = net.ok("snapshot list --node node1");
     let mut snapshots = array(&list, "snapshots").iter();
     assert!(snapshots.any(|s| s["height"] == 20), "{list}");
-    let pruned = net.fails("query block 20 --node node3", 3, "pruned");
+    let pruned = net.fails("query block 20 --node node1", 3, "pruned");
     assert!(
         text(&pruned["error"], "message").contains("21"),
         "the node's blocks must begin after its snapshot: {pruned}"
     );
-    let bob = net.ok("query account bob --height 20 --node node3");
+    let bob = net.ok("query account bob --height 20 --node node1");
     assert_eq!(
         bob["verified"], true,
-        "node3 must prove its answer although it lacks block 20: {bob}"
+        "node1 must prove its answer although it lacks block 20: {bob}"
     );
 }
 
-/// The first peer that offers a snapshot to the new node stops answering before it sends any of it.
+/// The first peer that offers a snapshot to the new node stops answering before it has sent it.
 #[test]
 fn nodes_sync_although_a_peer_stalls_and_later_fetch_only_changes() {
     let net = up();
-    for node in ["node0", "node1", "node2", "node3"] {
-        transfer_until_snapshot(&net, node, 10);
-    }
-    let others = ["node0", "node1", "node3"];
-    // While the others are paused, only node2 can offer a snapshot.
-    for node in others {
-        net.ok(&format!("testnet pause {node}"));
-    }
+    net.advance_to_snapshot(&["node0", "node1"]);
+    // Only node1 can offer the snapshot, and it would need most of a minute to send it.
+    net.ok("testnet link node1 --rate 80kbit");
+    net.ok("testnet pause node0");
     let add = split_args("testnet add --sync snapshot");
     let adding = net.program().start(&with_json(&add));
-    net.wait_for_log_line("node4", "fetching a snapshot");
-    net.ok("testnet pause node2");
-    for node in others {
-        net.ok(&format!("testnet resume {node}"));
-    }
-    assert_eq!(adding.finish_json(0)["name"], "node4");
-    net.wait_for_log_line("node4", "fetched and verified the snapshot");
-    net.ok("testnet resume node2");
+    net.wait_for_log_line("node2", "fetching a snapshot");
+    net.ok("testnet pause node1");
+    net.ok("testnet resume node0");
+    assert_eq!(adding.finish_json(0)["name"], "node2");
+    net.wait_for_log_line("node2", "fetched and verified the snapshot");
+    net.ok("testnet resume node1");
+    net.ok("testnet heal");
 
-    transfer_until_snapshot(&net, "node4", next_snapshot(&net));
-    net.ok("testnet stop node4");
-    let height = transfer_until_snapshot(&net, "node0", next_snapshot(&net) + 10);
-    net.start("node4");
-    assert_few_bytes_fetched(&net, "node4", "this node is far behind", height);
-    net.wait_for_log_line("node4", "the state of the snapshot is already in memory");
-    net.assert_goes_on(5);
+    net.advance_to_snapshot(&["node2"]);
+    net.ok("testnet stop node2");
+    net.advance_to_snapshot(&["node0"]);
+    let height = net.advance_to_snapshot(&["node0"]);
+    net.start("node2");
+    assert_few_bytes_fetched(&net, "node2", "this node is far behind", height);
+    net.wait_for_log_line("node2", "the state of the snapshot is already in memory");
+    net.assert_goes_on(3);
 }
 
 /// Waits until a node has fetched a snapshot, after a line of its log, and checks that it had most chunks of the snapshot at `height` already.
@@ -191,7 +170,7 @@ fn assert_few_bytes_fetched(net: &Testnet, node: &str, after: &str, height: u64)
     let log = net.dir().join(node).join("node.log");
     let fetched = eventually("the node has fetched a snapshot", || {
         let text = fs::read_to_string(&log).map_err(|e| e.to_string())?;
-        let after = text.split(after).nth(1).unwrap_or_default();
+        let after = text.split_once(after).unwrap_or_default().1;
         let is_fetched = |line: &&str| line.contains("fetched and verified the snapshot");
         let line = after.lines().find(is_fetched).map(str::to_owned);
         line.ok_or(text)
@@ -212,8 +191,7 @@ fn assert_few_bytes_fetched(net: &Testnet, node: &str, after: &str, height: u64)
 #[test]
 fn a_resynced_node_fetches_only_the_damaged_chunk() {
     let net = up();
-    let height = transfer_until_snapshot(&net, "node1", 10);
-    transfer_until_snapshot(&net, "node0", height);
+    let height = net.advance_to_snapshot(&["node0", "node1"]);
     // A running node may find the damage itself, and set the snapshot aside.
     net.ok("testnet stop node1");
     let chunks = net.dir().join("node1").join("snapshots").join("chunks");
@@ -227,18 +205,31 @@ fn a_resynced_node_fetches_only_the_damaged_chunk() {
     assert_few_bytes_fetched(&net, "node1", "cannot load a snapshot", height);
 }
 
-/// Three of four validators must vote, so the chain continues without `node3` only if the resynced node votes.
+/// A resynced node begins below the heights at which it has voted. At the last of them, the others
+/// need its vote, because a quorum is three of three validators.
 #[test]
-fn a_resynced_node_has_a_correct_state_and_votes() {
-    let net = up();
-    let first = transfer_until_snapshot(&net, "node0", 10);
-    transfer_until_snapshot(&net, "node0", first + 10);
-    let before = net.node("node0")["height"].clone();
+fn a_resynced_node_has_a_correct_state_and_votes_at_the_height_that_waits_for_it() {
+    let net = Testnet::up_with("--validators 3 --snapshot-interval 10");
+    let first = net.advance_to_snapshot(&["node0", "node1"]);
+    net.advance_to_snapshot(&["node0"]);
+    let before = net.transfer("alice", "bob", 1).height;
+    net.ok("testnet pause node2");
+    // It has voted for a block that cannot become final.
+    net.wait_for_status("node0", |status| status["stands_still_seconds"].is_u64());
     turn_backfill_off(&net, "node0");
-    let synced = net.ok("testnet resync node0");
+    let pid = || net.node_dir("node0").running().map(|info| info.pid);
+    let old = pid();
+    let resync = split_args("testnet resync node0 --json");
+    let resync = net.program().start(&resync);
+    wait_for("node0 to start again", || {
+        pid().filter(|new| Some(*new) != old)
+    });
+    net.ok("testnet resume node2");
+    let synced = resync.finish_json(0);
     assert_eq!(synced["state"], "running", "{synced}");
-    assert!(synced["height"].as_u64() >= before.as_u64(), "{synced}");
+    assert!(number(&synced, "height") >= before, "{synced}");
     assert_eq!(text(&synced, "root"), text(&synced, "state_root"));
+    net.assert_goes_on(3);
     let aside = net.dir().join("node0").join("ledger.set-aside-1");
     assert!(aside.is_dir(), "the old blocks must not be deleted");
     net.fails("query block 1 --node node0", 3, "pruned");
@@ -247,39 +238,15 @@ fn a_resynced_node_has_a_correct_state_and_votes() {
     let file = net.temp_path("first");
     let exported = net.ok(&format!("snapshot export {first} {}", file.display()));
     assert!(exported["waiting"].is_u64(), "{exported}");
-
-    net.ok("testnet stop node3");
-    net.assert_goes_on(3);
-}
-
-/// A resynced node begins below the heights at which it has voted. At the last of them, the others may need its vote.
-#[test]
-fn a_resynced_node_votes_at_the_height_that_waits_for_it() {
-    let net = up();
-    transfer_until_snapshot(&net, "node1", 10);
-    net.transfer("alice", "bob", 1);
-    net.ok("testnet stop node3");
-    net.ok("testnet pause node2");
-    let state = "has voted for a block that cannot become final";
-    net.wait_for_node("node1", state, |node| node["stands_still_seconds"].is_u64());
-    let before = net.node("node1")["pid"].clone();
-    let resync = split_args("testnet resync node1 --json");
-    let resync = net.program().start(&resync);
-    net.wait_for_node("node1", "has started again", |node| {
-        node["pid"].is_u64() && node["pid"] != before
-    });
-    net.ok("testnet resume node2");
-    resync.finish_json(0);
-    net.transfer("alice", "bob", 1);
 }
 
 #[test]
 fn regular_backups_continue_after_a_node_fails_and_replace_old_ones() {
-    let net = up();
-    let first = transfer_until_snapshot(&net, "node0", 10);
+    let net = Testnet::up_with("--validators 1 --followers 1 --snapshot-interval 10");
+    let first = net.advance_to_snapshot(&["node0", "node1"]);
     let folder = net.temp_path("backups");
     let to = folder.to_str().unwrap();
-    let line = format!("snapshot export latest --every 10 --keep 2 {to}");
+    let line = format!("snapshot export latest --every 10 --keep 2 {to} --node node1,node0");
     let mut backup = net.command(&split_args(&line));
     let mut backup = ChildProcess::start(backup.stdout(Stdio::null()));
     let heights = || -> Vec<u64> {
@@ -294,11 +261,17 @@ fn regular_backups_continue_after_a_node_fails_and_replace_old_ones() {
         let is_exported = heights.iter().any(|height| *height >= first);
         is_exported.then_some(()).ok_or(format!("{heights:?}"))
     });
-    net.kill("node0");
-    eventually("two later snapshots are exported", || {
-        net.transfer("alice", "bob", 1);
+    net.kill("node1");
+    for _ in 0..3 {
+        let height = net.advance_to_snapshot(&["node0"]);
+        // Without the report of node1, only the next snapshot closes the picture.
+        wait_for("the previous snapshot to be exported", || {
+            heights().into_iter().find(|found| *found >= height - 10)
+        });
+    }
+    eventually("only two later snapshots are left", || {
         let heights = heights();
-        let all_later = heights.iter().all(|height| *height > first + 10);
+        let all_later = heights.iter().all(|height| *height > first);
         (all_later && heights.len() == 2)
             .then_some(())
             .ok_or(format!("{heights:?}"))

@@ -4,6 +4,7 @@
 
 use crate::{
     by_hand::Background,
+    free_ports::free_ports,
     net::Testnet,
     process::send_signal,
     program::{number, split_args, text},
@@ -62,7 +63,7 @@ impl User<'_> {
     }
 }
 
-fn copy(from: &Path, to: &Path) {
+pub fn copy(from: &Path, to: &Path) {
     let copied = Command::new("cp").arg("-r").args([from, to]).status();
     assert!(copied.unwrap().success());
 }
@@ -92,7 +93,8 @@ fn a_copy_neither_controls_nor_joins_its_original() {
     let node1 = NodeDir::new(second.dir().join("node1"));
     let config = node1.config().unwrap();
     let mut bridged = config.clone();
-    bridged.p2p.peers.push("/ip4/127.0.0.1/tcp/1".into());
+    let outside = format!("/ip4/127.0.0.1/tcp/{}", free_ports(1)[0]);
+    bridged.p2p.peers.push(outside);
     node1.write_config(&bridged).unwrap();
     copied.fails("testnet start node1", "copy_running");
     node1.write_config(&config).unwrap();

@@ -4,9 +4,9 @@
 use crate::{
     load::Load,
     net::{CommittedTransaction, Testnet},
-    program::{split_args, text},
-    wait::eventually,
+    program::{RunningCommand, number, split_args, text},
 };
+use client::paths;
 
 #[test]
 fn four_validators_tolerate_one_crash_and_stall_after_two() {
@@ -18,80 +18,41 @@ fn four_validators_tolerate_one_crash_and_stall_after_two() {
     let pending = net.fails("tx transfer alice bob 2 --timeout 2", 1, "timeout");
     assert_eq!(pending["status"], "pending", "{pending}");
     let id = text(&pending, "id");
-    let query = format!("query tx {id}");
-    let found = net.ok(&query);
+    let found = net.ok(&format!("query tx {id}"));
     assert_eq!(found["status"], "pending", "{found}");
 
-    net.wait_for_node("node0", "reports that the chain stalls", |node| {
-        node["stands_still_seconds"].is_u64() && node["ready"] == false
+    net.wait_for_status("node0", |status| {
+        status["stands_still_seconds"].is_u64() && status["ready"] == false
     });
 
-    net.start("node2");
-    let found = net.wait_for("the pending transaction is committed", &query, |found| {
-        found["status"] == "committed"
-    });
-    let committed = CommittedTransaction::from_json(&found);
-    net.start("node3");
-    let after = net.transfer("alice", "bob", 4);
-    net.assert_agreement(after.height, 4);
-    net.assert_still_committed(&[with_three, committed, after]);
-    assert_eq!(net.ok("query account bob")["balance"], 1_000_007);
-}
-
-/// The transfers wait with one node when it dies. The command sends each of them through another node, and none twice.
-#[test]
-fn transfers_arrive_once_although_their_node_dies() {
-    let net = Testnet::up();
-    net.kill("node2");
-    net.kill("node3");
-    let transfer = split_args("tx transfer alice bob 1 --node node1 --json");
+    // These transfers wait with node1 when it dies. Each command turns to another node, and none
+    // pays twice.
+    let transfer = split_args("tx transfer carol bob 1 --node node1 --json");
     let transfers = [(); 4].map(|()| net.program().start(&transfer));
-    let query = "query account alice --node node1";
-    net.wait_for("the transfers wait with node1", query, |alice| {
-        alice["node_says"]["next_nonce"] == 4
-    });
+    let carol = paths::account(&text(&net.ok("keys show carol"), "address"));
+    net.wait_for_answer("node1", &carol, |carol| carol["next_nonce"] == 4);
     net.kill("node1");
     net.start("node2");
     net.start("node3");
-    for transfer in transfers {
-        CommittedTransaction::from_json(&transfer.finish_json(0));
-    }
-    assert_eq!(net.ok("query account alice")["nonce"], 4);
+    let finish = |running: RunningCommand| CommittedTransaction::from_json(&running.finish_json(0));
+    let mut committed = Vec::from(transfers.map(finish));
+    committed.extend([with_three, net.wait_for_commit(id)]);
     net.start("node1");
-    net.transfer("alice", "bob", 1);
-    assert_eq!(net.ok("query account bob")["balance"], 1_000_005);
-}
-
-#[test]
-fn pending_transactions_survive_a_crash_of_all_nodes() {
-    let net = Testnet::up();
-    // Two of four validators cannot commit a block, so the transaction stays pending.
-    net.kill("node2");
-    net.kill("node3");
-    let pending = net.ok("tx transfer alice bob 5 --no-wait");
-    assert_eq!(pending["status"], "pending", "{pending}");
-    net.kill_all();
-    for node in ["node0", "node1", "node2", "node3"] {
-        net.start(node);
-    }
-    let id = text(&pending, "id");
-    eventually("the transaction is committed", || {
-        // A node that has just started may not know the transaction yet.
-        let found = net.run(&format!("query tx {id} --json"));
-        let is_committed = found.stdout.contains(r#""status":"committed""#);
-        is_committed.then_some(()).ok_or(found.stdout)
-    });
+    committed.push(net.transfer("alice", "bob", 4));
+    net.assert_all_have(&committed, 4);
+    assert_eq!(net.ok("query account carol")["nonce"], 4);
+    assert_eq!(net.ok("query account bob")["balance"], 1_000_011);
 }
 
 #[test]
 fn nothing_acknowledged_is_lost_when_all_nodes_are_killed_under_load() {
     // Frequent snapshots make the nodes restart from one of them instead of the genesis.
-    let net = Testnet::up_with("--snapshot-interval 50");
+    let net = Testnet::up_with("--snapshot-interval 10");
     let chain = net.status()["chain_id"].clone();
     let mut acknowledged: Vec<CommittedTransaction> = Vec::new();
     for _ in 0..2 {
-        let load = Load::start(&net);
-        load.wait_for(50);
+        let load = Load::heavy(&net);
+        load.wait_for(25);
         net.kill_all();
         acknowledged.extend(load.finish());
 
@@ -110,28 +71,43 @@ fn nothing_acknowledged_is_lost_when_all_nodes_are_killed_under_load() {
 }
 
 #[test]
-fn a_node_joins_and_another_crashes_and_restarts_under_load() {
-    let net = Testnet::up();
-    let load = Load::start(&net);
-    load.wait_for(20);
+fn nodes_join_and_another_crashes_and_restarts_under_load() {
+    let net = Testnet::up_with("--snapshot-interval 10");
+    let load = Load::light(&net);
+    net.advance_to_snapshot(&["node0"]);
+    let added = net.ok("testnet add --sync snapshot --validator --no-backfill");
+    assert_eq!(text(&added, "name"), "node4", "{added}");
+    assert_eq!(added["validator"], true, "{added}");
+    assert!(number(&net.get("node4", paths::STATUS), "earliest_block") > 10);
+    // A quorum is four of five validators. Without node3, each block needs the vote of node4.
+    net.kill("node3");
+    load.wait_for(3);
+    net.start("node3");
     let added = net.ok("testnet add late --sync blocks");
     assert_eq!(text(&added, "name"), "late", "{added}");
-    net.kill("node3");
-    load.wait_for(20);
-    net.start("node3");
-    load.wait_for(20);
-    let acknowledged = load.finish();
-    net.assert_all_have(&acknowledged, 5);
+    load.wait_for(3);
+    net.assert_all_have(&load.finish(), 6);
 }
 
 #[test]
-fn a_wiped_validator_votes_again() {
-    let net = Testnet::up();
-    net.transfer("alice", "bob", 1);
-    net.ok("testnet stop node3");
-    net.wipe("node3");
-    net.start("node3");
-    net.wait_for_vote_of("node3");
-    // A quorum is three of four validators. Without node0, the next block needs the vote of node3.
-    net.assert_goes_on_without("node0", 4);
+fn a_wiped_validator_syncs_from_blocks_or_a_snapshot_and_votes_again() {
+    let net = Testnet::up_with("--snapshot-interval 1000000");
+    let early = net.transfer("alice", "bob", 1);
+    let wipe_and_sync = |log_line: &str| {
+        net.ok("testnet stop node3");
+        net.wipe("node3");
+        net.start("node3");
+        net.assert_votes("node3");
+        net.wait_for_log_line("node3", log_line);
+    };
+    wipe_and_sync("starting from the genesis and executing all blocks");
+    net.ok("snapshot take");
+    wipe_and_sync("fetched and verified the snapshot");
+    assert_eq!(
+        net.get("node3", paths::STATUS)["origin"]["from"],
+        "snapshot"
+    );
+    net.ok("status --backfilled --wait 60 node3");
+    net.ok(&format!("query tx {} --node node3", early.id));
+    net.assert_goes_on(4);
 }

@@ -12,19 +12,32 @@ fn run(line: &str, exit_code: i32) -> Value {
     Testnet::empty().json(&split_args(line), exit_code)
 }
 
-#[test]
-fn demos_keep_their_guarantees_while_nodes_fail() {
-    for name in ["cloud", "traffic", "document"] {
-        let report = run(&format!("demo {name} --seconds 6"), 0);
-        assert_eq!(report["ok"], true, "{report}");
-        assert!(number(&report, "pictures") > 0, "{report}");
-        assert_eq!(report["nodes"][0], "node1 was killed", "{report}");
-    }
+fn assert_keeps_its_guarantee(name: &str) {
+    let report = run(&format!("demo {name} --seconds 5"), 0);
+    assert_eq!(report["ok"], true, "{report}");
+    assert!(number(&report, "pictures") > 0, "{report}");
+    assert_eq!(report["nodes"][0], "node1 was killed", "{report}");
 }
 
 #[test]
+fn the_cloud_loses_no_item() {
+    assert_keeps_its_guarantee("cloud");
+}
+
+#[test]
+fn the_traffic_lights_never_conflict() {
+    assert_keeps_its_guarantee("traffic");
+}
+
+#[test]
+fn the_document_keeps_every_word() {
+    assert_keeps_its_guarantee("document");
+}
+
+/// Five people write to three paragraphs all the time, so some always share one.
+#[test]
 fn the_document_loses_words_if_people_overwrite_each_other() {
-    let report = run("demo document --overwrite --seconds 6", 4);
+    let report = run("demo document --overwrite --seconds 5", 4);
     assert_eq!(report["ok"], false, "{report}");
     let broken = report["broken"].as_object().unwrap();
     assert!(!broken.is_empty(), "{report}");

@@ -14,7 +14,7 @@ fn ids(history: &Value) -> Vec<&str> {
 
 #[test]
 fn everything_that_happened_can_be_read_and_verified() {
-    let net = Testnet::up_with("--accounts 5");
+    let net = Testnet::up_with("--validators 1 --accounts 5");
     let transfer = net.transfer("alice", "bob", 5);
     net.ok("tx space create notes --writer bob");
     let put = net.ok("tx put notes greeting hello --from bob");
@@ -54,7 +54,7 @@ fn everything_that_happened_can_be_read_and_verified() {
 
 #[test]
 fn transactions_can_be_tried_signed_and_sent_together() {
-    let net = Testnet::up();
+    let net = Testnet::up_with("--validators 2");
     let balance = |name: &str| number(&net.ok(&format!("query account {name}")), "balance");
     let tried = net.ok("tx transfer alice bob 10 --dry-run");
     assert_eq!(tried["status"], "would_commit", "{tried}");
@@ -74,7 +74,7 @@ fn transactions_can_be_tried_signed_and_sent_together() {
     assert_eq!(balance("bob"), 1_000_010, "it was applied once");
     // The reason why a transaction was refused can still be queried later, although only one node knows it.
     fs::write(file, with_same_nonce.to_string()).unwrap();
-    let send = ["tx", "send", file, "--node", "node2"];
+    let send = ["tx", "send", file, "--node", "node1"];
     net.json(&send, 3);
     let query = format!("query tx {}", text(&with_same_nonce, "id"));
     let refused = net.ok(&query);

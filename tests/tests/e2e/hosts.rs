@@ -5,33 +5,50 @@ use crate::{
     free_ports::free_ports,
     net::program,
     program::{Program, text},
-    wait::eventually,
+    wait::{TIMEOUT, eventually},
 };
 use client::Client;
-use serde_json::{Value, json};
+use serde_json::{Deserializer, Value, json};
 use std::{
     io::{BufRead, BufReader, Write},
     net::TcpListener,
-    sync::mpsc::{self, Receiver},
-    time::Duration,
+    sync::{
+        Arc, OnceLock,
+        mpsc::{self, Receiver},
+    },
 };
 
 const NAMES: [&str; 4] = ["paris", "rome", "oslo", "bern"];
 
-/// A proxy that passes on reads, and hangs up on every `POST`. Returns its URL, and the heads of those.
-fn read_only_proxy(url: &str) -> (String, Receiver<String>) {
+/// A proxy that passes on reads. The first proxy that gets a `POST` writes its URL into `broken`,
+/// and hangs up on every `POST`. Returns the proxy's URL, and the heads of those requests.
+fn proxy(url: &str, broken: Arc<OnceLock<String>>) -> (String, Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let own_url = format!("http://{}", listener.local_addr().unwrap());
     let (node, (posted, posts)) = (Client::new("node", url), mpsc::channel());
+    let name = own_url.clone();
     std::thread::spawn(move || {
         for mut stream in listener.incoming().flatten() {
             let (mut head, mut reader) = (String::new(), BufReader::new(&stream));
             while reader.read_line(&mut head).is_ok_and(|bytes| bytes > 2) {}
-            let Some(path) = head.strip_prefix("GET ").and_then(|h| h.split(' ').next()) else {
-                let _ = posted.send(head.to_lowercase());
+            let Some(path) = head.split(' ').nth(1) else {
                 continue;
             };
-            if let Ok((status, body)) = node.fetch(path, Duration::from_secs(30)) {
+            let answer = if head.starts_with("GET ") {
+                node.fetch(path, TIMEOUT).ok()
+            } else if *broken.get_or_init(|| name.clone()) == name {
+                let _ = posted.send(head.to_lowercase());
+                None
+            } else {
+                let body = Deserializer::from_reader(reader)
+                    .into_iter::<Value>()
+                    .next();
+                let answer = node.post::<_, Value>(path, &body.unwrap().unwrap(), TIMEOUT);
+                answer
+                    .ok()
+                    .map(|answer| (200, answer.to_string().into_bytes()))
+            };
+            if let Some((status, body)) = answer {
                 let length = body.len();
                 let head = format!(
                     "HTTP/1.1 {status} -\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n"
@@ -90,7 +107,7 @@ fn a_chain_is_created_and_run_without_the_launcher() {
     name_remotes(&laptop, urls, chain);
     use_own_folder(&paris, urls);
     keep_the_token(&paris, urls, &folders[1]);
-    send_with_failover(&laptop, &urls[2]);
+    send_with_failover(&laptop, urls);
     assert_eq!(nodes[0].stop(), Some(0));
     miss_paris(&paris, &laptop);
 }
@@ -145,7 +162,7 @@ fn use_own_folder(paris: &Program, urls: &[String]) {
 }
 
 fn keep_the_token(paris: &Program, urls: &[String], folder_of_rome: &str) {
-    let (to_rome, posts) = read_only_proxy(&urls[1]);
+    let (to_rome, posts) = proxy(&urls[1], Arc::default());
     paris.fails(
         &format!("snapshot take --local --node {to_rome}"),
         5,
@@ -154,7 +171,7 @@ fn keep_the_token(paris: &Program, urls: &[String], folder_of_rome: &str) {
     let head = posts.recv().unwrap();
     assert!(!head.contains("authorization"), "{head}");
     // Whoever claims to be paris gets no request.
-    let (to_paris, posts) = read_only_proxy(&urls[0]);
+    let (to_paris, posts) = proxy(&urls[0], Arc::default());
     paris.ok(&format!("snapshot take --local --node {to_paris}"));
     assert!(posts.try_recv().is_err());
     paris.fails("snapshot take --local --node rome", 3, "unauthorized");
@@ -165,17 +182,16 @@ fn keep_the_token(paris: &Program, urls: &[String], folder_of_rome: &str) {
     ));
 }
 
-fn send_with_failover(laptop: &Program, url: &str) {
-    let (failing, posts) = read_only_proxy(url);
+/// Whichever node the command chooses first hangs up.
+fn send_with_failover(laptop: &Program, urls: &[String]) {
+    let broken = Arc::new(OnceLock::new());
+    let [(one, _), (other, _)] = [1, 2].map(|n| proxy(&urls[n], Arc::clone(&broken)));
     laptop.ok("keys add bob");
-    // On a busy machine, the second node can be chosen from the start.
-    eventually("a transfer has failed over", || {
-        let sent = laptop.ok(&format!(
-            "tx transfer alice bob 7 --node {failing} --node rome"
-        ));
-        assert_eq!(text(&sent, "status"), "committed");
-        posts.try_recv().map_err(|error| error.to_string())
-    });
+    let sent = laptop.ok(&format!(
+        "tx transfer alice bob 7 --node {one} --node {other}"
+    ));
+    assert_eq!(text(&sent, "status"), "committed");
+    assert!(broken.get().is_some());
 }
 
 fn miss_paris(paris: &Program, laptop: &Program) {

@@ -4,7 +4,8 @@ use crate::net::Testnet;
 
 #[test]
 fn a_killed_node_with_a_large_state_continues() {
-    let net = Testnet::up_with("--validators 1 --entries 300000");
+    // A state is large from 16 MiB on.
+    let net = Testnet::up_with("--validators 1 --entries 150000");
     net.ok("snapshot take");
     let before = net.transfer("alice", "bob", 1);
     net.kill("node0");

@@ -1,23 +1,23 @@
 //! `tintype testnet` stops its nodes however it ends itself, even by `SIGKILL`. The next start continues the same chain. Invalid options
 //! and folders are rejected with a clear error.
 
-use crate::{net::Testnet, program::text};
+use crate::{net::Testnet, program::text, wait::wait_for};
 use harness::testnet::Process;
 use rustix::process::Signal;
 use serde_json::Value;
-use std::{fs, net::TcpListener};
+use std::{fs, net::TcpListener, os::unix::fs::symlink};
 
-/// Returns the processes of the four nodes. Asserts that all of them run.
+/// Returns the processes of the two nodes. Asserts that all of them run.
 fn running_nodes(net: &Testnet) -> Vec<Process> {
     let processes = net.processes();
-    assert_eq!(processes.len(), 4, "{processes:?}");
+    assert_eq!(processes.len(), 2, "{processes:?}");
     processes
 }
 
 #[test]
 fn ctrl_c_stops_all_nodes() {
     let net = Testnet::empty();
-    let mut launcher = net.launch("testnet");
+    let mut launcher = net.launch("testnet --validators 2");
     launcher.wait_for_first_block();
     running_nodes(&net);
     let second = net.fails("testnet", 1, "already_running");
@@ -52,26 +52,26 @@ fn testnet_down_stops_a_launcher_in_another_terminal() {
 #[test]
 fn nodes_exit_when_their_launcher_is_killed_and_the_chain_can_continue() {
     let net = Testnet::empty();
-    let mut launcher = net.launch("testnet");
+    let mut launcher = net.launch("testnet --validators 2");
     let first = launcher.wait_for_first_block();
     let processes = running_nodes(&net);
     let sent = net.transfer("alice", "bob", 5);
     // A paused node cannot notice that the launcher is gone. It must end nevertheless.
-    net.ok("testnet pause node3");
+    net.ok("testnet pause node1");
     launcher.signal(Signal::KILL);
     assert_eq!(launcher.exit_code(), None);
     net.wait_for_exit(&processes);
 
     let again = net.ok("testnet --detach");
     assert_eq!(again["chain_id"], first["chain_id"]);
-    net.assert_agreement(sent.height, 4);
+    net.assert_agreement(sent.height, 2);
     net.assert_still_committed(&[sent]);
 }
 
 #[test]
 fn a_testnet_can_restart_while_the_nodes_of_a_killed_launcher_still_exit() {
     let net = Testnet::empty();
-    let mut launcher = net.launch("testnet");
+    let mut launcher = net.launch("testnet --validators 2");
     let first = launcher.wait_for_first_block();
     launcher.signal(Signal::KILL);
     launcher.exit_code();
@@ -111,10 +111,12 @@ fn invalid_options_are_rejected_before_anything_starts() {
     let folder = net.temp_path("thesis");
     fs::create_dir(&folder).unwrap();
     fs::write(folder.join("chapter1"), "x").unwrap();
+    let link = net.temp_path("link");
+    symlink("nowhere", &link).unwrap();
     for (dir, code) in [
         (file.clone(), "not_a_testnet"),
         (file.join("below"), "not_writable"),
-        ("/proc/testnet".into(), "not_writable"),
+        (link.join("below"), "not_writable"),
         (folder, "not_a_testnet"),
     ] {
         let args = ["testnet", "--detach", "--dir", dir.to_str().unwrap()];
@@ -126,9 +128,9 @@ fn invalid_options_are_rejected_before_anything_starts() {
 
 #[test]
 fn a_resumed_testnet_answers_as_soon_as_its_command_returns() {
-    let net = Testnet::up();
+    let net = Testnet::up_with("--validators 2");
     // Nodes look through the transactions that they accepted before they start.
-    net.ok("bench --seconds 3");
+    net.ok("bench --seconds 1");
     net.ok("testnet down");
     let up = net.ok("testnet --detach");
     let nodes = up["nodes"].as_array().unwrap();
@@ -148,7 +150,10 @@ fn followers_start_with_a_new_testnet() {
         );
         // A follower needs an account to report its pending transactions.
         net.ok(&format!("query account {name}"));
-        net.wait_for_node(name, "connected to both others", |node| node["peers"] == 2);
+        // A request to a private node would need a token.
+        wait_for("connections to both others", || {
+            (net.node(name)["peers"] == 2).then_some(())
+        });
     }
     net.ok("testnet down");
     let other = net.fails("testnet --followers 3", 1, "other_testnet");

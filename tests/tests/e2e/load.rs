@@ -11,7 +11,8 @@ use std::{
         Arc, Mutex,
         atomic::{AtomicBool, Ordering},
     },
-    thread::JoinHandle,
+    thread::{self, JoinHandle},
+    time::Duration,
 };
 
 /// One client per account. Each uses its own node, and switches to the next node after a failure.
@@ -22,22 +23,34 @@ pub struct Load {
 }
 
 impl Load {
-    pub fn start(net: &Testnet) -> Self {
+    /// Four clients that never pause. They use all free processor time.
+    pub fn heavy(net: &Testnet) -> Self {
+        Self::start(net, &["alice", "bob", "carol", "dave"], Duration::ZERO)
+    }
+
+    /// One client that sends a few transfers per second.
+    pub fn light(net: &Testnet) -> Self {
+        Self::start(net, &["bob"], Duration::from_millis(300))
+    }
+
+    fn start(net: &Testnet, accounts: &[&'static str], pause: Duration) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
         let committed = Arc::new(Mutex::new(Vec::new()));
-        let clients = ["alice", "bob", "carol", "dave"]
-            .into_iter()
+        let clients = accounts
+            .iter()
+            .copied()
             .enumerate()
             .map(|(index, account)| {
                 let (program, stop) = (net.program().clone(), Arc::clone(&stop));
                 let committed = Arc::clone(&committed);
                 let mut node = index;
-                std::thread::spawn(move || {
+                thread::spawn(move || {
                     while !stop.load(Ordering::Relaxed) {
                         match send_transfer(&program, account, &format!("node{node}")) {
                             Some(transaction) => committed.lock().unwrap().push(transaction),
                             None => node = (node + 1) % 4,
                         }
+                        thread::park_timeout(pause);
                     }
                 })
             });

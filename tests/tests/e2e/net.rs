@@ -4,8 +4,10 @@ use client::{Client, paths};
 use harness::{
     program::{Program, array, number, text},
     testnet,
-    wait::eventually,
+    wait::{TIMEOUT, eventually, wait_for},
 };
+use ledger::{codec, keys::SecretKey, test_chain, transaction::Operation, units::Amount};
+use node::config::{NodeDir, read_key};
 use serde_json::Value;
 use std::{fs, ops::Deref, path::Path, slice};
 
@@ -60,10 +62,77 @@ impl Testnet {
         net
     }
 
+    /// Starts two validators, for [`Self::submit_backlog`].
+    pub fn with_small_blocks() -> Self {
+        let limits = "--parameter block_bytes_max=8192 --parameter transaction_bytes_max=4096";
+        Self::up_with(&format!("--validators 2 {limits}"))
+    }
+
+    /// Gives `node0` a request for a snapshot, and then more transactions than fit into the block
+    /// of the request. So they wait at the snapshot if `node1` is paused now. Returns all ids.
+    pub fn submit_backlog(&self) -> Vec<String> {
+        let mut transactions = vec![vec![self.empty_transfer(); 60]; 9];
+        transactions.insert(0, vec![Operation::TakeSnapshot]);
+        self.submit(&transactions)
+    }
+
     /// Sends a transfer, and waits until it is committed.
     pub fn transfer(&self, from: &str, to: &str, amount: u64) -> CommittedTransaction {
         let line = format!("tx transfer {from} {to} {amount}");
         CommittedTransaction::from_json(&self.ok(&line))
+    }
+
+    pub fn node_dir(&self, node: &str) -> NodeDir {
+        NodeDir::new(self.dir().join(node))
+    }
+
+    fn alice(&self) -> SecretKey {
+        read_key(&self.dir().join("keys/alice")).unwrap()
+    }
+
+    /// An operation of Alice that changes no balance.
+    pub fn empty_transfer(&self) -> Operation {
+        let (to, amount) = (self.alice().address(), Amount(0));
+        Operation::Transfer { to, amount }
+    }
+
+    /// Signs Alice's next transactions. Returns their ids once `node0` has accepted them.
+    pub fn submit(&self, transactions: &[Vec<Operation>]) -> Vec<String> {
+        let key = self.alice();
+        let chain = self.node_dir("node0").genesis().unwrap().chain_id();
+        let account = self.get("node0", &paths::account(&key.address()));
+        let sign = |(nonce, operations): (u64, &Vec<Operation>)| {
+            let signed = test_chain::signed(chain, &key, nonce, 100_000, operations.clone());
+            hex::encode(codec::encode(&signed))
+        };
+        let nonces = number(&account, "next_nonce")..;
+        let signed: Vec<String> = nonces.zip(transactions).map(sign).collect();
+        eventually("node0 accepts the transactions", || {
+            let answers = self
+                .client("node0")
+                .post(paths::TRANSACTIONS, &signed, TIMEOUT);
+            let answers: Vec<Value> = answers.map_err(|e| e.to_string())?;
+            match answers.iter().find(|answer| answer["status"] == "failed") {
+                Some(failed) => Err(failed.to_string()),
+                None => Ok(answers.iter().map(|a| text(a, "id").to_owned()).collect()),
+            }
+        })
+    }
+
+    pub fn wait_for_commit(&self, id: &str) -> CommittedTransaction {
+        let path = paths::transaction(&id) + "?wait=2";
+        let is_decided = |found: &Value| found["status"] != "pending";
+        CommittedTransaction::from_json(&self.wait_for_answer("node0", &path, is_decided))
+    }
+
+    /// Commits empty transfers until one is at this height or above. Returns all of them.
+    pub fn advance_to(&self, height: u64) -> Vec<CommittedTransaction> {
+        let mut all: Vec<CommittedTransaction> = Vec::new();
+        while all.last().is_none_or(|last| last.height < height) {
+            let ids = self.submit(&[vec![self.empty_transfer()]]);
+            all.push(self.wait_for_commit(&ids[0]));
+        }
+        all
     }
 
     /// Kills a node with `SIGKILL`.
@@ -84,7 +153,54 @@ impl Testnet {
     }
 
     pub fn client(&self, node: &str) -> Client {
-        Client::new(node, text(&self.node(node), "http"))
+        let info = wait_for(&format!("{node} to run"), || self.node_dir(node).running());
+        Client::new(node, &info.http)
+    }
+
+    /// Repeats a request until its answer is wanted, and returns that. A request costs far less
+    /// than a command.
+    pub fn wait_for_answer(
+        &self,
+        node: &str,
+        path: &str,
+        is_wanted: impl Fn(&Value) -> bool,
+    ) -> Value {
+        eventually(&format!("{node} has the wanted answer to {path}"), || {
+            let answer = self.client(node).get(path);
+            wanted(answer.map_err(|e| e.to_string())?, &is_wanted)
+        })
+    }
+
+    pub fn get(&self, node: &str, path: &str) -> Value {
+        self.wait_for_answer(node, path, |_| true)
+    }
+
+    pub fn wait_for_status(&self, node: &str, is_wanted: impl Fn(&Value) -> bool) {
+        self.wait_for_answer(node, paths::STATUS, is_wanted);
+    }
+
+    pub fn height(&self) -> u64 {
+        number(&self.get("node0", paths::STATUS), "height")
+    }
+
+    /// Waits until a node has the snapshot of this height.
+    pub fn wait_for_snapshot(&self, node: &str, height: u64) {
+        self.wait_for_answer(node, paths::SNAPSHOTS, |list| {
+            array(list, "snapshots")
+                .iter()
+                .any(|s| s["height"] == height)
+        });
+    }
+
+    /// Advances a chain with a snapshot interval of 10 to its next snapshot, and waits until these
+    /// nodes have that. Returns its height.
+    pub fn advance_to_snapshot(&self, nodes: &[&str]) -> u64 {
+        let height = (self.height() / 10 + 1) * 10;
+        self.advance_to(height);
+        for node in nodes {
+            self.wait_for_snapshot(node, height);
+        }
+        height
     }
 
     /// Repeats a command until its output is wanted, and returns that.
@@ -95,12 +211,6 @@ impl Testnet {
         is_wanted: impl Fn(&Value) -> bool,
     ) -> Value {
         eventually(condition, || wanted(self.ok(line), &is_wanted))
-    }
-
-    /// Waits until a node's entry in `testnet status` is wanted.
-    pub fn wait_for_node(&self, name: &str, state: &str, is_wanted: impl Fn(&Value) -> bool) {
-        let condition = format!("{name} {state}");
-        eventually(&condition, || wanted(self.node(name), &is_wanted));
     }
 
     pub fn wait_for_success(&self, line: &str) {
@@ -115,14 +225,6 @@ impl Testnet {
     /// Asserts that `count` nodes agree on a new block.
     pub fn assert_goes_on(&self, count: usize) {
         self.assert_agreement(self.transfer("alice", "bob", 1).height, count);
-    }
-
-    /// Asserts that `count` nodes agree on a block that was committed while `node` was down.
-    pub fn assert_goes_on_without(&self, node: &str, count: usize) {
-        self.kill(node);
-        let committed = self.transfer("alice", "bob", 1);
-        self.start(node);
-        self.assert_agreement(committed.height, count);
     }
 
     /// Asserts that `count` nodes agree on the blocks of these transactions, which are still there.
@@ -159,34 +261,32 @@ impl Testnet {
             .clone()
     }
 
-    /// Waits until `count` nodes have reached this height. Then asserts that their state roots at this height are equal.
+    /// Waits until the running nodes have this height. Asserts that `count` have one root there.
     pub fn assert_agreement(&self, height: u64, count: usize) {
-        let condition = format!("{count} nodes have reached height {height}");
-        self.wait_for(&condition, "testnet status", |status| {
-            let heights = array(status, "nodes").iter().map(|n| n["height"].as_u64());
-            heights.filter(|own| *own >= Some(height)).count() == count
-        });
+        for entry in fs::read_dir(self.dir()).unwrap().flatten() {
+            if NodeDir::new(entry.path()).is_running() {
+                let node = entry.file_name().into_string().unwrap();
+                self.wait_for_status(&node, |status| status["height"].as_u64() >= Some(height));
+            }
+        }
         let roots = self.ok(&format!("verify roots --no-strict --height {height}"));
         let nodes = roots["nodes"].as_array().unwrap();
         let equal = nodes.iter().filter(|n| n["root"] == roots["root"]).count();
         assert!(roots["agree"] == true && equal == count, "{roots}");
     }
 
-    /// Commits transactions until the certificate of a block has this validator's signature.
-    pub fn wait_for_vote_of(&self, node: &str) {
-        let validators = self.ok("query validators");
-        let list = validators["validators"].as_array().unwrap();
-        let validator = list.iter().find(|v| v["name"] == node);
-        let validator = validator.unwrap_or_else(|| panic!("no {node} in {validators}"));
-        eventually(&format!("{node} has signed a block"), || {
-            let height = self.transfer("alice", "bob", 1).height;
-            let certificate = &self.ok(&format!("query block {height}"))["certificate"];
-            let signatures = certificate["signatures"].as_array().unwrap();
-            let signed = signatures
-                .iter()
-                .any(|s| s["validator"] == validator["address"]);
-            signed.then_some(()).ok_or_else(|| certificate.to_string())
-        });
+    /// Asserts that one of four validators votes. While `node2` is paused, no block is committed
+    /// without it.
+    pub fn assert_votes(&self, node: &str) {
+        self.wait_for_status(node, |status| status["voting"] == true);
+        self.ok("testnet pause node2");
+        let ids = self.submit(&[vec![self.empty_transfer()]]);
+        let height = self.wait_for_commit(&ids[0]).height;
+        self.ok("testnet resume node2");
+        let block = self.get("node0", &paths::block(&height));
+        let address = self.node_dir(node).key().unwrap().address().to_string();
+        let mut signatures = array(&block["certificate"], "signatures").iter();
+        assert!(signatures.any(|s| s["validator"] == address), "{block}");
     }
 
     /// Asserts that each acknowledged transaction is still in the same block.

@@ -1,6 +1,7 @@
 //! Output for people, and errors. Each error has a code and an exit code. Its message gives the cause, and its help says what to do.
 
 use crate::{
+    free_ports::free_ports,
     net::Testnet,
     program::{split_args, text},
 };
@@ -16,7 +17,7 @@ fn assert_error(document: &Value, code: &str, part: &str) {
 }
 
 /// Commands that fail: each with its exit code, its error code, and a part of its message. `{large}` stands for a value that is too large,
-/// and `{version}` for the version of the record `hello`.
+/// `{version}` for the version of the record `hello`, and `{closed}` for an address without a node.
 const FAILING_COMMANDS: [(&str, i32, &str, &str); 21] = [
     // These come first, because they need Alice's nonce. Each committed transaction increases it, even if the transaction fails.
     (
@@ -84,16 +85,16 @@ const FAILING_COMMANDS: [(&str, i32, &str, &str); 21] = [
     ),
     ("tx put notes big {large}", 3, "out_of_bounds", "65536"),
     (
-        "tx transfer alice bob 1 --node http://127.0.0.1:1",
+        "tx transfer alice bob 1 --node http://{closed}",
         5,
         "unreachable",
-        "127.0.0.1:1",
+        "{closed}",
     ),
     (
-        "tx transfer alice bob 1 --node node3",
+        "tx transfer alice bob 1 --node node1",
         5,
         "not_running",
-        "node3",
+        "node1",
     ),
     (
         "tx transfer alice bob 1 --node node9",
@@ -110,16 +111,19 @@ const FAILING_COMMANDS: [(&str, i32, &str, &str); 21] = [
 
 #[test]
 fn errors_explain_the_cause_and_what_to_do() {
-    let net = Testnet::up();
+    let net = Testnet::up_with("--validators 1 --followers 1");
     net.ok("tx space create notes");
     net.ok("tx put notes hello world");
     net.ok("keys add erin");
-    net.ok("testnet stop node3");
+    net.ok("testnet stop node1");
     let version = net.ok("query record notes hello")["version"].to_string();
     let large = "x".repeat(70_000);
+    let closed = format!("127.0.0.1:{}", free_ports(1)[0]);
     for (line, exit_code, error_code, part) in FAILING_COMMANDS {
-        let line = line.replace("{large}", &large);
-        let part = part.replace("{version}", &version);
+        let line = line.replace("{large}", &large).replace("{closed}", &closed);
+        let part = part
+            .replace("{version}", &version)
+            .replace("{closed}", &closed);
         let document = net.json(&split_args(&line), exit_code);
         assert_error(&document, error_code, &part);
     }
@@ -163,11 +167,10 @@ fn output_without_json_is_a_table_or_a_two_line_error() {
         has_two_lines && lines[1].starts_with("help: "),
         "{failed:?}"
     );
+    live_output_ends_when_its_reader_is_gone(&net);
 }
 
-#[test]
-fn live_output_ends_when_its_reader_is_gone() {
-    let net = Testnet::up_with("--validators 1");
+fn live_output_ends_when_its_reader_is_gone(net: &Testnet) {
     for line in [
         "testnet status --watch",
         "testnet status --watch --json",

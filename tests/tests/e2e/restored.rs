@@ -1,11 +1,9 @@
 //! Networks can be restored from a snapshot file, forked from a running node, and reset to a saved state.
 
 use crate::{
-    load::Load,
-    net::Testnet,
+    net::{CommittedTransaction, Testnet},
     process::ChildProcess,
-    program::{assert_has, number, text},
-    wait::eventually,
+    program::{array, assert_has, number, text},
 };
 use rustix::process::Signal;
 use serde_json::{Value, json};
@@ -14,58 +12,36 @@ use std::{
     process::{Command, Stdio},
 };
 
-const ACCOUNTS: [&str; 4] = ["alice", "bob", "carol", "dave"];
-
-/// Sums the nonces of all accounts. This is the number of their committed transactions.
-fn committed_count(net: &Testnet, options: &str) -> u64 {
-    let nonce = |name| number(&net.ok(&format!("query account {name}{options}")), "nonce");
-    ACCOUNTS.into_iter().map(nonce).sum()
-}
-
-/// Lets commands on the testnet `to` sign with the keys of `from`.
-fn copy_keys(from: &Testnet, to: &Testnet) {
-    let keys = to.dir().join("keys");
-    fs::create_dir_all(&keys).unwrap();
-    for name in ACCOUNTS {
-        fs::copy(from.dir().join("keys").join(name), keys.join(name)).unwrap();
-    }
-}
-
 #[test]
 fn a_lost_network_is_restored_with_its_waiting_transactions() {
-    let old = Testnet::up_with("--snapshot-interval 1000000");
-    let load = Load::start(&old);
-    load.wait_for(20);
-    // Not every snapshot has a waiting transaction, so the test takes snapshots until one does.
+    let old = Testnet::with_small_blocks();
+    old.ok("testnet pause node1");
+    let mut ids = old.submit_backlog();
+    // What a node has accepted before a crash is in the picture, too.
+    old.kill("node0");
+    old.start("node0");
+    ids.extend(old.submit(&[vec![old.empty_transfer()]]));
+    old.ok("testnet resume node1");
+    let sent: Vec<_> = ids.iter().map(|id| old.wait_for_commit(id)).collect();
+    let height = sent[0].height;
+    let waiting: Vec<_> = sent.iter().filter(|t| t.height > height).cloned().collect();
+    assert!(waiting.len() > 1, "{sent:?}");
+    old.wait_for_snapshot("node0", height);
     let file = old.temp_path("archive");
     let file = file.to_str().unwrap();
-    let (height, check) = eventually("a snapshot has a waiting transaction", || {
-        let height = number(&old.ok("snapshot take"), "height");
-        old.ok(&format!("snapshot export {height} {file} --force"));
-        let check = old.json(&["picture", "check", file], 0);
-        assert_eq!(check["ok"], true, "{check}");
-        match number(&check, "waiting") {
-            0 => Err(check.to_string()),
-            _ => Ok((height, check)),
-        }
-    });
-    let before = committed_count(&old, &format!(" --height {height}"));
+    let exported = old.ok(&format!("snapshot export {height} {file}"));
+    assert_eq!(exported["waiting"], waiting.len(), "{exported}");
+    let check = old.json(&["picture", "check", file], 0);
+    assert_has(&check, &json!({"ok": true, "waiting": waiting.len()}));
     old.kill_all();
-    let mut acknowledged = load.finish();
-    let in_snapshot = acknowledged.iter().filter(|t| t.height <= height);
-    assert!(before >= in_snapshot.count() as u64);
+    a_dry_run_lists_what_waited(file, &waiting);
+    a_damaged_picture_does_not_prevent_a_restore(file);
+    the_simulator_shows_what_can_happen_next(file);
 
     let new = Testnet::empty();
-    let dry_run = new.json(&["restore", file, "--dry-run"], 0);
-    assert_eq!(
-        number(&dry_run, "carried"),
-        number(&check, "waiting"),
-        "{dry_run}"
-    );
-    assert!(!new.dir().exists(), "a dry run must not create the folder");
     // One of the old validators goes on with its key.
-    let key = old.dir().join("node2").join("key");
-    let restore = ["restore", file, "--validators", "3", "--validator-key"];
+    let key = old.dir().join("node1").join("key");
+    let restore = ["restore", file, "--validators", "2", "--validator-key"];
     let restored = new.json(&[&restore[..], &[key.to_str().unwrap()]].concat(), 0);
     let new_key = fs::read(new.dir().join("node0").join("key")).unwrap();
     assert_eq!(new_key, fs::read(&key).unwrap());
@@ -73,14 +49,15 @@ fn a_lost_network_is_restored_with_its_waiting_transactions() {
     let last = height + number(&restored, "blocks");
     assert_eq!(restored["continues"]["height"], last, "{restored}");
     assert_eq!(restored["known_until"], last, "{restored}");
-    copy_keys(&old, &new);
-    // The deciding blocks can have later transactions, too.
-    assert!(committed_count(&new, "") >= before + number(&restored, "carried"));
-    acknowledged.retain(|t| (height + 1..=last).contains(&t.height));
-    new.assert_still_committed(&acknowledged);
+    fs::create_dir_all(new.dir().join("keys")).unwrap();
+    for key in ["keys/alice", "keys/bob"] {
+        fs::copy(old.dir().join(key), new.dir().join(key)).unwrap();
+    }
+    assert_eq!(new.ok("query account alice")["nonce"], sent.len());
+    new.assert_still_committed(&waiting);
     let transfer = new.transfer("alice", "bob", 1);
-    assert!(transfer.height > height);
-    new.assert_agreement(transfer.height, 3);
+    assert!(transfer.height > last);
+    new.assert_agreement(transfer.height, 2);
     // New nodes can join the restored network.
     new.ok("testnet add");
     // The first target checks the very first header against the genesis, the second one skips to the latest block.
@@ -91,37 +68,33 @@ fn a_lost_network_is_restored_with_its_waiting_transactions() {
     new.json(&["restore", file], 1);
 }
 
-/// Also if the node that accepted it was killed meanwhile.
-#[test]
-fn every_accepted_transaction_is_in_the_state_or_in_the_picture() {
-    let net = Testnet::up_with("--snapshot-interval 1000000");
-    let load = Load::start(&net);
-    load.wait_for(10);
-    let send = |_| {
-        let sent = net.ok("tx transfer faucet bob 1 --no-wait --node node1");
-        text(&sent, "id").to_owned()
-    };
-    let mut accepted: Vec<String> = (0..30).map(send).collect();
-    net.kill("node1");
-    net.start("node1");
-    net.wait_for_node("node1", "follows the chain", |node| node["ready"] == true);
-    accepted.extend((0..30).map(send));
-    let height = number(&net.ok("snapshot take"), "height");
-    let file = net.temp_path("archive");
-    let file = file.to_str().unwrap();
-    let export = ["snapshot", "export", &height.to_string(), file];
-    let exported = net.json(&export, 0);
-    load.finish();
-    let restored = net.json(&["restore", file, "--dry-run"], 0);
-    let carried = restored["transactions"].as_array().unwrap();
-    assert_eq!(number(&exported, "waiting"), carried.len() as u64);
-    for id in accepted {
-        let found = net.ok(&format!("query tx {id}"));
-        let is_in_state = found["height"].as_u64().is_some_and(|at| at <= height);
-        let is_carried = carried.iter().any(|waiting| waiting["id"] == *id);
-        assert!(is_in_state != is_carried, "{found}: {restored}");
+/// Every accepted transaction is either in the state or in the picture.
+fn a_dry_run_lists_what_waited(file: &str, waiting: &[CommittedTransaction]) {
+    let new = Testnet::empty();
+    let dry_run = new.json(&["restore", file, "--dry-run"], 0);
+    assert!(!new.dir().exists(), "a dry run must not create the folder");
+    assert_eq!(dry_run["carried"], waiting.len(), "{dry_run}");
+    let listed = array(&dry_run, "transactions");
+    assert_eq!(listed.len(), waiting.len(), "{dry_run}");
+    for transaction in waiting {
+        assert!(
+            listed.iter().any(|t| t["id"] == transaction.id),
+            "{dry_run}"
+        );
     }
-    // The simulator shows what can happen next.
+}
+
+fn a_damaged_picture_does_not_prevent_a_restore(file: &str) {
+    let (new, bytes) = (Testnet::empty(), fs::read(file).unwrap());
+    let damaged = new.temp_path("damaged");
+    fs::write(&damaged, &bytes[..bytes.len() - 100]).unwrap();
+    let restore = format!("restore {}", damaged.display());
+    new.fails(&format!("{restore} --dry-run"), 4, "verification_failed");
+    let restored = new.ok(&format!("{restore} --in-flight drop --validators 1"));
+    assert_eq!(number(&restored, "carried"), 0, "{restored}");
+}
+
+fn the_simulator_shows_what_can_happen_next(file: &str) {
     let simulated = Command::new(env!("CARGO_BIN_EXE_simulate"))
         .args(["--from", file, "--seeds", "2", "--heights", "5"])
         .output()
@@ -145,23 +118,8 @@ fn a_validator_key_is_accepted_once() {
 }
 
 #[test]
-fn a_damaged_picture_does_not_prevent_a_restore() {
-    let old = Testnet::up();
-    let height = number(&old.ok("snapshot take"), "height").to_string();
-    let file = old.temp_path("archive");
-    let name = file.to_str().unwrap();
-    old.json(&["snapshot", "export", &height, name], 0);
-    let bytes = fs::read(&file).unwrap();
-    fs::write(&file, &bytes[..bytes.len() - 100]).unwrap();
-    let new = Testnet::empty();
-    new.fails_with(&["restore", name, "--dry-run"], 4, "verification_failed");
-    let restored = new.json(&["restore", name, "--in-flight", "drop"], 0);
-    assert_eq!(number(&restored, "carried"), 0, "{restored}");
-}
-
-#[test]
 fn testnets_can_be_saved_loaded_and_forked() {
-    let net = Testnet::up();
+    let net = Testnet::up_with("--validators 2");
     net.transfer("alice", "bob", 10);
     let balance = |net: &Testnet| number(&net.ok("query account bob"), "balance");
     let before = balance(&net);
@@ -171,7 +129,7 @@ fn testnets_can_be_saved_loaded_and_forked() {
     net.transfer("alice", "bob", 10);
     assert_eq!(balance(&net), before + 10);
     // It ran when the copy was saved, so it comes back too.
-    net.kill("node3");
+    net.kill("node1");
     let loaded = net.ok("testnet load before");
     assert_has(
         &loaded,
@@ -185,15 +143,9 @@ fn testnets_can_be_saved_loaded_and_forked() {
     );
     assert_eq!(balance(&net), before);
     assert_eq!(text(&net.node("node0"), "http"), address);
-    net.assert_goes_on(4);
+    net.assert_goes_on(2);
     net.fails("testnet load other", 3, "not_found");
     assert_eq!(net.ok("testnet saved")["saved"][0]["name"], "before");
-
-    // A validator that is not part of the testnet would not go back with the others.
-    net.ok("testnet add far --validator");
-    net.ok("testnet stop far");
-    fs::rename(net.dir().join("far"), net.temp_path("far")).unwrap();
-    net.fails("testnet load before", 1, "foreign_validator");
 
     net.ok("snapshot take");
     let fork = Testnet::empty();
@@ -202,25 +154,32 @@ fn testnets_can_be_saved_loaded_and_forked() {
     let forked = fork.ok(&format!("query account {}", text(&bob, "address")));
     assert_eq!(forked["balance"], bob["balance"], "{forked}");
     fork.transfer("alice", "bob", 5);
+    drop(fork);
+
+    // A validator that is not part of the testnet would not go back with the others.
+    net.ok("testnet add far --validator");
+    net.ok("testnet stop far");
+    fs::rename(net.dir().join("far"), net.temp_path("far")).unwrap();
+    net.fails("testnet load before", 1, "foreign_validator");
 }
 
 #[test]
 fn ctrl_c_does_not_leave_a_testnet_stopped() {
-    let net = Testnet::up();
+    let net = Testnet::up_with("--validators 2");
     let processes = net.processes();
     let mut save = net.command(&["testnet", "save", "copy"]);
     let mut save = ChildProcess::start(save.stdout(Stdio::null()));
     net.wait_for_exit(&processes[..1]);
     save.signal(Signal::INT);
     save.exit_code();
-    net.assert_goes_on(4);
+    net.assert_goes_on(2);
     assert_eq!(net.ok("testnet saved")["saved"][0]["name"], "copy");
 }
 
 #[test]
 fn an_impersonating_fork_can_send_as_any_account() {
     // The records are in several chunks, which the fork does not load.
-    let net = Testnet::up_with("--validators 2 --entries 10000");
+    let net = Testnet::up_with("--validators 1 --entries 10000");
     net.ok("snapshot take");
     let dave = text(&net.ok("query account dave"), "address").to_owned();
     let address = text(&net.node("node0"), "http").to_owned();

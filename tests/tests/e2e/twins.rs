@@ -1,56 +1,64 @@
-//! A validator key that two machines use at the same time.
+//! A validator key that two machines use.
 
-use crate::{
-    by_hand::StandaloneNode, free_ports::free_ports, load::Load, net::Testnet,
-    wait::eventually_within,
-};
+use crate::{by_hand::StandaloneNode, copies::copy, net::program, wait::eventually};
+use client::{Client, paths};
+use harness::in_process::folders;
+use ledger::units::{Height, Round};
 use node::config::NodeDir;
-use rustix::process::Signal;
-use std::{fs, time::Duration};
+use serde_json::Value;
+use std::fs;
 
-/// Peers identify a node by its key. So a peer is often connected to only one of the two machines, and misses what the other one
-/// signs. The nodes must pass the evidence on to each other.
+fn start(dir: &NodeDir) -> StandaloneNode {
+    StandaloneNode::start(&program(dir.path()), dir.path().to_str().unwrap(), &[])
+}
+
+fn wait_for_status(dir: &NodeDir, condition: &str, is_wanted: impl Fn(&Value) -> bool) {
+    eventually(condition, || {
+        let url = dir.running().ok_or("the node does not run")?.http;
+        let status = Client::new("node", &url).get(paths::STATUS);
+        let status: Value = status.map_err(|e| e.to_string())?;
+        is_wanted(&status).then_some(()).ok_or(status.to_string())
+    });
+}
+
+fn wait_for_problem(dir: &NodeDir, words: &str) {
+    wait_for_status(dir, &format!("the node says {words:?}"), |status| {
+        status["problems"].to_string().contains(words)
+    });
+}
+
+/// The third of three validators starts last, so the first round cannot end before. Its proposer
+/// runs on two machines, and each votes for a block with its own time. Only the witness sees both
+/// votes, and must pass the evidence on.
 #[test]
 fn all_nodes_detect_a_validator_key_on_two_machines() {
-    let net = Testnet::up();
-    let original = NodeDir::new(net.dir().join("node3"));
-    let twin = NodeDir::new(net.temp_path("twin"));
-    fs::create_dir(twin.path()).unwrap();
-    fs::copy(original.key_file(), twin.key_file()).unwrap();
-    fs::copy(original.genesis_file(), twin.genesis_file()).unwrap();
-    let ports = free_ports(2);
-    let mut config = original.config().unwrap();
-    config.p2p.listen = vec![format!("/ip4/127.0.0.1/tcp/{}", ports[0])];
-    config.http.address.set_port(ports[1]);
-    twin.write_config(&config).unwrap();
+    let (root, mut dirs, keys) = folders(3);
+    let validators = dirs[0].genesis().unwrap().validator_set().unwrap();
+    let proposer = validators.proposer(Height(1), Round(0)).public_key;
+    let original = dirs.remove(keys.iter().position(|key| *key == proposer).unwrap());
+    let (witness, third) = (&dirs[0], &dirs[1]);
+    let twin = NodeDir::new(root.path().join("twin"));
+    copy(original.path(), twin.path());
 
-    let load = Load::start(&net);
-    let folder = twin.path().to_str().unwrap();
-    let running = StandaloneNode::start(net.program(), folder, &["--vote-from", "1"]);
-    // Each pause can lead to conflicting votes, and on a busy machine each takes seconds.
-    let timeout = Duration::from_secs(600);
-    eventually_within(timeout, "every node has evidence against the key", || {
-        // After a pause, the twin is late and votes nil in rounds in which the original voted for a block.
-        running.signal(Signal::STOP);
-        load.wait_for(4);
-        running.signal(Signal::CONT);
-        load.wait_for(4);
-        let has_evidence = |node: &usize| {
-            let folder = net.dir().join(format!("node{node}")).join("evidence");
-            fs::read_dir(folder).is_ok_and(|files| files.count() > 0)
-        };
-        let with_evidence: Vec<usize> = (0..4).filter(has_evidence).collect();
-        let all_have = with_evidence.len() == 4;
-        all_have
-            .then_some(())
-            .ok_or_else(|| format!("only the nodes {with_evidence:?} have evidence"))
-    });
-    let problems = net.node("node3")["problems"].to_string();
-    assert!(
-        problems.contains("Stop one of the two machines"),
-        "{problems}"
+    let _witness = start(witness);
+    let mut first = start(&original);
+    wait_for_problem(witness, "voting power so far: 2 of 3");
+    first.stop();
+    let mut second = start(&twin);
+    let advice = "Stop one of the two machines";
+    wait_for_problem(witness, advice);
+    second.stop();
+
+    let _others = [&original, third].map(start);
+    wait_for_problem(
+        &original,
+        "this node's own key signed two conflicting messages",
     );
-    drop(running);
-    load.wait_for(10);
-    load.finish();
+    for dir in [&original, witness, third] {
+        wait_for_problem(dir, advice);
+        assert!(fs::read_dir(dir.evidence()).unwrap().count() > 0);
+        wait_for_status(dir, "the chain continues", |status| {
+            status["height"].as_u64() >= Some(3)
+        });
+    }
 }

@@ -82,7 +82,7 @@ fn rehearse(net: &Testnet) {
 
 #[test]
 fn everything_crosses_the_switch() {
-    let net = old_chain();
+    let net = Testnet::up_with("--validators 1 --protocol 5 --snapshot-interval 5");
     let chain = net.status()["chain_id"].clone();
     net.ok("testnet add --validator");
     net.ok("tx space create notes --node node0");
@@ -102,14 +102,14 @@ fn everything_crosses_the_switch() {
     assert_eq!(net.ok("query upgrade")["protocol"], 5);
 
     let height = number(&net.ok("tx upgrade 6"), "height");
-    for node in 0..5 {
+    for node in 0..2 {
         net.wait_for_success(&format!("query block {height} --node node{node}"));
     }
     let roots = net.ok(&format!("verify roots --no-strict --height {height}"));
     let nodes = roots["nodes"].as_array().unwrap().iter();
     // The follower has this root only if a snapshot falls on the switch.
     let equal = nodes.filter(|node| node["name"] != "follower" && node["root"] == roots["root"]);
-    assert!(roots["agree"] == true && equal.count() == 5, "{roots}");
+    assert!(roots["agree"] == true && equal.count() == 2, "{roots}");
     assert_eq!(
         [height - 1, height].map(|h| protocol_of_block(&net, h)),
         [5, 6]
@@ -131,6 +131,7 @@ fn everything_crosses_the_switch() {
         assert_eq!(net.ok(&format!("query history {node}"))["verified"], true);
     }
     assert_eq!(fork_of(&net).ok("query upgrade")["protocol"], 6);
+    net.advance_to(net.height() + 5);
     net.wait_for_success("query record notes new --node follower");
 
     net.ok("testnet stop follower");
@@ -139,7 +140,7 @@ fn everything_crosses_the_switch() {
     net.kill("node1");
     net.start("node1");
     assert_eq!(deposit(&net, "last"), 3);
-    net.assert_agreement(net.transfer("bob", "carol", 1).height, 7);
+    net.assert_agreement(net.transfer("bob", "carol", 1).height, 4);
     for node in ["node0", "joined"] {
         assert_eq!(net.ok(&format!("verify ledger {node}"))["ok"], true);
     }
@@ -157,9 +158,7 @@ fn approvals_spread_survive_a_crash_of_all_nodes_and_lapse() {
     let own = net.dir().join("node0");
     let first = net.json(&["tx", "upgrade", "--dir", own.to_str().unwrap()], 0);
     assert_has(&first, &json!({"status": "pending", "height": null}));
-    for _ in 0..9 {
-        net.transfer("alice", "bob", 1);
-    }
+    net.advance_to(net.height() + 9);
     net.ok("tx upgrade --from node1");
     let two = json!([true, true, false, false]);
     wait_for_column(&net, "node2", "approved", &two);
@@ -241,8 +240,7 @@ fn a_program_without_the_rules_stops_at_the_switch_and_continues_once_replaced()
     assert_eq!(log.lines().find(is_accusation), None);
 
     net.start("node3");
-    net.kill("node2");
-    net.wait_for_vote_of("node3");
+    net.assert_votes("node3");
     assert_eq!(net.ok("verify ledger node3")["ok"], true);
 }
 

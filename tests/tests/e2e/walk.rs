@@ -2,7 +2,7 @@
 
 use crate::{
     net::{CommittedTransaction, Testnet},
-    program::{assert_fields, assert_has, number, split_args, text},
+    program::{array, assert_fields, assert_has, number, split_args, text},
 };
 use serde_json::{Value, json};
 
@@ -30,8 +30,13 @@ fn the_commands_of_the_readme_work() {
     assert_fields(&net.ok("snapshot list"), "snapshots");
     assert_eq!(net.ok("doctor")["ok"], true);
 
+    paused_nodes_are_shown_and_catch_up(&net);
+
     net.kill("node3");
     assert_eq!(net.node("node3")["state"], "stopped");
+    net.fails("testnet stop node3", 1, "not_running");
+    net.fails("testnet resume node3", 1, "not_running");
+    net.fails("tx transfer alice bob 1 --node node3", 5, "not_running");
     let committed = net.transfer("alice", "bob", 1);
     net.start("node3");
     net.assert_agreement(committed.height, 4);
@@ -49,28 +54,25 @@ fn the_commands_of_the_readme_work() {
 }
 
 #[test]
-fn bench_says_whether_its_binary_is_optimised() {
-    let output = Testnet::up().run("bench --seconds 1 --rate 10 --accounts 8");
+fn bench_reports_its_figures_and_loses_no_transaction() {
+    let net = Testnet::up_with("--validators 2");
+    let output = net.run("bench --seconds 1 --rate 10 --accounts 8");
     let warns = output.stderr.contains("this binary is not optimised");
     assert_eq!(warns, cfg!(debug_assertions), "{output:?}");
-}
 
-#[test]
-fn bench_reports_its_figures_and_loses_no_transaction() {
-    let net = Testnet::up();
-    let report = net.ok("bench --seconds 2 --rate 100 --accounts 8");
+    let report = net.ok("bench --seconds 2 --rate 20 --accounts 8");
     assert_fields(
         &report,
         "offered_per_second submitted committed lost seconds committed_per_second latency_ms ceiling_per_second \
          fraction_of_ceiling validators roots_equal",
     );
     assert_fields(&report["latency_ms"], "p50 p90 p99");
-    // A busy machine may submit fewer than 200 transactions in the two seconds, but never more.
+    // A busy machine may submit fewer than 40 transactions in the two seconds, but never more.
     let submitted = number(&report, "submitted");
-    assert!((1..=200).contains(&submitted), "{report}");
+    assert!((1..=40).contains(&submitted), "{report}");
     assert_eq!(report["lost"], 0, "{report}");
     assert_eq!(report["committed"], report["submitted"], "{report}");
-    assert_eq!(report["validators"], 4, "{report}");
+    assert_eq!(report["validators"], 2, "{report}");
 }
 
 #[test]
@@ -236,43 +238,34 @@ fn check_keys(net: &Testnet) {
 
 #[test]
 fn followers_accept_transactions_and_can_become_validators() {
-    let net = Testnet::up();
+    let net = Testnet::up_with("--validators 2");
     let added = net.ok("testnet add --sync blocks");
-    assert_has(&added, &json!({"name": "node4", "validator": false}));
-    let sent = CommittedTransaction::from_json(&net.ok("tx transfer alice bob 5 --node node4"));
-    net.assert_agreement(sent.height, 5);
+    assert_has(&added, &json!({"name": "node2", "validator": false}));
+    let sent = CommittedTransaction::from_json(&net.ok("tx transfer alice bob 5 --node node2"));
+    net.assert_agreement(sent.height, 3);
 
-    net.ok("tx validator add node4");
-    net.wait_for_node("node4", "votes", |node| node["validator"] == true);
-    net.fails("tx validator add node4", 3, "nothing_to_change");
-    net.fails("keys add node4", 1, "exists");
+    net.ok("tx validator add node2");
+    net.wait_for_status("node2", |status| status["validator"] == true);
+    net.fails("tx validator add node2", 3, "nothing_to_change");
+    net.fails("keys add node2", 1, "exists");
     net.fails("testnet add alice", 1, "exists");
-    // A quorum is four of five validators. Without node0, the next block needs the vote of node4.
-    net.kill("node0");
+    // A quorum is three of three validators, so the next block needs the vote of node2.
     net.transfer("alice", "bob", 5);
-    net.start("node0");
-    net.ok("tx validator remove node4");
-    let list = net.ok("query validators");
-    assert_eq!(
-        list["validators"].as_array().map(Vec::len),
-        Some(4),
-        "{list}"
-    );
     // The validators that remain after each change must approve the next one.
-    net.ok("tx validator remove node3");
-    net.ok("tx validator remove node2");
-    let head = net.transfer("alice", "bob", 5).height;
-    net.assert_agreement(head, 5);
-    // Two of the four genesis validators remain. The light client can still verify the chain from the genesis.
+    for (node, remaining) in [("node2", 2), ("node1", 1)] {
+        net.ok(&format!("tx validator remove {node}"));
+        let list = net.ok("query validators");
+        assert_eq!(array(&list, "validators").len(), remaining, "{list}");
+    }
+    net.assert_goes_on(3);
+    // Half of the genesis validators remain. The light client can still verify the chain from the genesis.
     let report = net.ok("verify chain");
     assert!(number(&report, "validator_set_changes") >= 1, "{report}");
     let bob = net.ok("query account bob");
     assert_eq!(bob["verified"], true, "{bob}");
 }
 
-#[test]
-fn paused_nodes_are_shown_and_catch_up() {
-    let net = Testnet::up();
+fn paused_nodes_are_shown_and_catch_up(net: &Testnet) {
     assert_eq!(net.ok("testnet pause node2")["state"], "paused");
     assert_eq!(net.node("node2")["state"], "paused");
     let sent = net.transfer("alice", "bob", 1);
@@ -284,18 +277,14 @@ fn paused_nodes_are_shown_and_catch_up() {
     let escaped = log.to_string().contains("\\u001b");
     assert!(!escaped, "colors in a log file: {log}");
     net.fails("testnet logs node9", 3, "not_found");
-    net.ok("testnet stop node2");
-    net.fails("testnet stop node2", 1, "not_running");
-    net.fails("testnet resume node2", 1, "not_running");
-    net.fails("tx transfer alice bob 1 --node node2", 5, "not_running");
 }
 
 #[test]
 fn concurrent_transfers_from_one_account_all_succeed() {
-    let net = Testnet::up();
+    let net = Testnet::up_with("--validators 2");
     let transfers: Vec<_> = (0..8)
         .map(|index| {
-            let line = format!("tx transfer alice bob 1 --node node{} --json", index % 4);
+            let line = format!("tx transfer alice bob 1 --node node{} --json", index % 2);
             net.program().start(&split_args(&line))
         })
         .collect();
@@ -308,17 +297,16 @@ fn concurrent_transfers_from_one_account_all_succeed() {
     assert_eq!(ids.len(), 8, "{ids:?}");
     assert_eq!(net.ok("query account alice")["nonce"], 8);
     assert_eq!(net.ok("query account bob")["balance"], 1_000_008);
+    concurrent_transfers_that_do_not_wait_all_arrive(&net);
 }
 
 /// A command that does not wait cannot sign again if its nonce is taken, so each must get another one from the start.
-#[test]
-fn concurrent_transfers_that_do_not_wait_all_arrive() {
+fn concurrent_transfers_that_do_not_wait_all_arrive(net: &Testnet) {
     const TRANSFERS: u64 = 40;
-    let net = Testnet::up();
     let transfer = |index| {
         let line = format!(
-            "tx transfer alice bob 1 --no-wait --node node{} --json",
-            index % 4
+            "tx transfer carol dave 1 --no-wait --node node{} --json",
+            index % 2
         );
         net.program().start(&split_args(&line))
     };
@@ -326,7 +314,7 @@ fn concurrent_transfers_that_do_not_wait_all_arrive() {
     for command in running {
         command.finish_json(0);
     }
-    net.wait_for("all transfers arrive", "query account bob", |bob| {
-        bob["balance"] == 1_000_000 + TRANSFERS
+    net.wait_for("all transfers arrive", "query account dave", |dave| {
+        dave["balance"] == 1_000_000 + TRANSFERS
     });
 }

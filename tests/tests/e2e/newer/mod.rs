@@ -70,13 +70,22 @@ fn assert_refused(net: &Testnet, line: &str, file: &Path, has: &str) -> String {
 }
 
 #[test]
-fn newer_files_are_refused_and_left_untouched() {
+fn newer_data_is_refused_and_left_untouched() {
     let (net, dir) = stopped();
+    newer_files_are_refused(&net, &dir);
+    a_newer_saved_copy_replaces_nothing(&net);
+    a_newer_archive_is_not_called_invalid(&net, &dir);
+    a_newer_index_is_refused_until_it_is_deleted(&net, &dir);
+}
+
+/// All commands share `check_files`. So a node's start meets each kind, and the other commands
+/// meet the first kind and the last one that it checks.
+fn newer_files_are_refused(net: &Testnet, dir: &NodeDir) {
     let supported = contents(dir.path());
-    for write in KINDS {
-        let newer = write(&dir);
+    for (index, write) in KINDS.iter().enumerate() {
+        let newer = write(dir);
         let before = contents(dir.path());
-        for line in [
+        let lines = [
             "node --dir NODE",
             "node --dir NODE --resync",
             "node --dir NODE --vote-from 9",
@@ -88,15 +97,17 @@ fn newer_files_are_refused_and_left_untouched() {
             "verify ledger node0",
             "doctor",
             "snapshot import ARCHIVE node0",
-        ] {
-            assert_refused(&net, line, &newer.path, &newer.has);
+        ];
+        let meets_all = index == 0 || index == KINDS.len() - 1;
+        for line in if meets_all { &lines[..] } else { &lines[..1] } {
+            assert_refused(net, line, &newer.path, &newer.has);
             assert!(contents(dir.path()) == before, "`{line}`: {}", newer.has);
         }
         // With a wrong checksum, a high version is only damage.
         let mut damaged = before[&newer.path].clone();
         damaged[newer.offset] ^= 0x10;
         fs::write(&newer.path, damaged).unwrap();
-        check_files(&dir).unwrap();
+        check_files(dir).unwrap();
         put_back(dir.path(), &supported);
     }
 }
@@ -112,9 +123,7 @@ fn make_index_newer(dir: &Path) -> u32 {
     u32::from_be_bytes((*before).try_into().unwrap())
 }
 
-#[test]
-fn a_newer_index_is_refused_until_it_is_deleted() {
-    let (net, dir) = stopped();
+fn a_newer_index_is_refused_until_it_is_deleted(net: &Testnet, dir: &NodeDir) {
     // sled may rewrite its own files whenever it opens them.
     let beside_indexes = || {
         let mut all = contents(dir.path());
@@ -125,7 +134,7 @@ fn a_newer_index_is_refused_until_it_is_deleted() {
     for index in [dir.history(), dir.index()] {
         make_index_newer(&index);
         for line in ["node --dir NODE", "node --dir NODE --resync", "doctor"] {
-            let text = assert_refused(&net, line, &index, &format!("format version {FORMAT}"));
+            let text = assert_refused(net, line, &index, &format!("format version {FORMAT}"));
             assert!(text.contains("or delete this folder"), "{text}");
             assert!(beside_indexes() == before, "`{line}`");
         }
@@ -135,14 +144,12 @@ fn a_newer_index_is_refused_until_it_is_deleted() {
     net.ok("testnet --detach");
 }
 
-#[test]
-fn a_newer_saved_copy_replaces_nothing() {
-    let (net, _) = stopped();
+fn a_newer_saved_copy_replaces_nothing(net: &Testnet) {
     let saved = NodeDir::new(net.dir().join("saved/copy/node0"));
     let supported = contents(saved.path());
     let assert_not_loaded = |file: &Path, has: &str| {
         let before = contents(net.dir());
-        assert_refused(&net, "testnet load copy", file, has);
+        assert_refused(net, "testnet load copy", file, has);
         assert!(contents(net.dir()) == before, "{has}");
     };
     for write in KINDS {
@@ -154,9 +161,7 @@ fn a_newer_saved_copy_replaces_nothing() {
     assert_not_loaded(&saved.index(), "format version");
 }
 
-#[test]
-fn a_newer_archive_is_not_called_invalid() {
-    let (net, dir) = stopped();
+fn a_newer_archive_is_not_called_invalid(net: &Testnet, dir: &NodeDir) {
     let restored = Testnet::empty();
     let before = contents(dir.path());
     for (format, manifest, has) in [
@@ -171,8 +176,8 @@ fn a_newer_archive_is_not_called_invalid() {
             &manifest,
         ];
         for (net, line) in [
-            (&net, "snapshot verify ARCHIVE"),
-            (&net, "snapshot import ARCHIVE node0"),
+            (net, "snapshot verify ARCHIVE"),
+            (net, "snapshot import ARCHIVE node0"),
             (&restored, "restore ARCHIVE"),
         ] {
             let archive = net.temp_path("archive");
