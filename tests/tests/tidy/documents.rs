@@ -105,13 +105,14 @@ fn names_in_the_documents_exist() {
         let text = fs::read_to_string(root().join(name)).unwrap();
         for (number, line) in prose(&text) {
             let quoted: Vec<&str> = line.split('`').skip(1).step_by(2).collect();
-            let paths = quoted.iter().filter(|text| text.ends_with(".rs"));
+            let is_path = |text: &str| text.ends_with(".rs") || text.ends_with(".py");
+            let paths = quoted.iter().filter(|text| is_path(text));
             let missing = paths.filter(|path| !is_file(path));
             breaches.extend(missing.map(|path| format!("{name}:{number}: {path}")));
             // Shorter names may be JSON fields or folders.
             let names = quoted
                 .into_iter()
-                .filter(|text| text.matches('_').count() > 1);
+                .filter(|text| !is_path(text) && text.matches('_').count() > 1);
             let missing = names.flat_map(words).filter(|word| !code.contains(word));
             breaches.extend(missing.map(|word| format!("{name}:{number}: {word}")));
         }
