@@ -9,7 +9,7 @@ use node_network::{Fetched, Heartbeat, NetworkInput, OwnStatus, RequestId, STATU
 use node_sync::heads::PeerStatus;
 use replica::{Input, NotVoting, PeerHead, Replica};
 use snapshot::{manifest::ManifestId, sync::ChunkRequest};
-use std::sync::Arc;
+use std::{collections::HashMap, sync::Arc};
 
 /// Most blocks in one answer.
 const BLOCKS_AT_ONCE: usize = 16;
@@ -194,11 +194,15 @@ impl Simulation {
             Fetch::Data(Wanted::Bodies(missing)) => {
                 let recent = Height(disk.height().0.saturating_sub(RECENT_BLOCKS)).next();
                 let blocks = disk.blocks_from(recent.max(disk.earliest_block())).iter();
+                // Hashing each transaction of these blocks for its id would take a fifth of a load's time.
+                let sent = missing
+                    .iter()
+                    .filter_map(|id| self.sent_transactions.get(id));
+                let by_signature: HashMap<_, _> =
+                    sent.map(|one| (one.signed().signature, one)).collect();
                 let committed = blocks
                     .flat_map(|c| &c.block.transactions)
-                    .map(|one| one.id());
-                let committed = committed.filter(|id| missing.binary_search(id).is_ok());
-                let committed = committed.filter_map(|id| self.sent_transactions.get(&id).cloned());
+                    .filter_map(|one| by_signature.get(&one.signature).copied().cloned());
                 let pending = missing
                     .iter()
                     .filter_map(|id| replica?.transaction(id).cloned());
