@@ -56,7 +56,7 @@ test *ARGS="--workspace":
 references:
     TINTYPE_WRITE_DOCS=1 cargo test --locked --workspace --test tidy -- references error_codes
 
-# Run the commands of the README and of docs/guide/testnet.md, in bash and in zsh.
+# Run the commands of the README and of docs/guide/testnet.md.
 tour: (ci "terminal" "-p" "test_tour.py")
 
 # Write the output that docs/guide/testnet.md shows, with the binary in TINTYPE, or the one that Cargo built last.

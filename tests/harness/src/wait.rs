@@ -13,24 +13,15 @@ const PAUSE_MAX: Duration = Duration::from_millis(500);
 ///
 /// `condition` completes the message "timed out after 90 s waiting until ...".
 pub fn eventually<T>(condition: &str, check: impl FnMut() -> Result<T, String>) -> T {
-    eventually_within(TIMEOUT, condition, check)
+    poll(TIMEOUT, check).unwrap_or_else(|error| {
+        let seconds = TIMEOUT.as_secs();
+        panic!("timed out after {seconds} s waiting until {condition}: {error}")
+    })
 }
 
 /// Like [`eventually`], for a check that has nothing to say while it fails.
 pub fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     poll(TIMEOUT, || look().ok_or(())).unwrap_or_else(|()| panic!("timed out waiting for {what}"))
-}
-
-/// Like [`eventually`], for what depends on chance and may need several attempts.
-pub fn eventually_within<T>(
-    timeout: Duration,
-    condition: &str,
-    check: impl FnMut() -> Result<T, String>,
-) -> T {
-    poll(timeout, check).unwrap_or_else(|error| {
-        let seconds = timeout.as_secs();
-        panic!("timed out after {seconds} s waiting until {condition}: {error}")
-    })
 }
 
 /// Repeats `check` until it succeeds. Returns its last error after `timeout`.
