@@ -75,9 +75,8 @@ fn every_error_code_is_listed_with_its_exit_codes_and_no_other() {
     let documented = documented();
     let mut unused: BTreeSet<&String> = documented.keys().collect();
     let mut breaches = Vec::new();
-    let is_product = |file: &File| {
-        !file.is_test() && !file.is_within("tests/") && !file.is("/fake_node.rs")
-    };
+    let is_product =
+        |file: &File| !file.is_test() && !file.is_within("tests/") && !file.is("/fake_node.rs");
     for file in rust().into_iter().filter(is_product) {
         for (code, exit) in codes(&file) {
             unused.remove(&code);
