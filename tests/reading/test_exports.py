@@ -171,6 +171,8 @@ class Histories(Exports):
             body = f"""const block = await client.block({self.block}, {{ details: true }});
                 return block.transactions_detail.map((one) => one.id);"""
             self.assertEqual(javascript([slow], genesis, body), whole["transactions"])
+        with proxy(url, lambda path, _: (502, b"") if "details=true" in path else None) as broken:
+            self.assertNotEqual(self.program.run(f"query block {self.block} --dir a --node {broken}")[0], 0)
 
 
 class Pending(Exports):

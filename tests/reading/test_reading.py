@@ -7,7 +7,7 @@ import subprocess
 
 from harness.program import ROOT, TIMEOUT_SECONDS, eventually, stop, text_of
 from harness.proxy import proxy
-from harness.scene import PAY, PAYEE, Network, Scene
+from harness.scene import PAY, PAYEE, Network, Scene, set_timing
 
 import tintype
 from tintype import CreateSpace, Put
@@ -27,8 +27,7 @@ def javascript(urls, genesis, body):
 
 def unhurry(program, node):
     """A node whose tests only read needs no quick empty blocks."""
-    file = program.folder / node / "tintype.toml"
-    file.write_text(re.sub(r"idle_block_interval_ms = \d+", "idle_block_interval_ms = 1000", file.read_text()))
+    set_timing(program, node, idle_block_interval_ms=1000)
 
 
 class Newcomers(Scene):

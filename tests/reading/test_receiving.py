@@ -144,6 +144,12 @@ class Payments(Streams):
         self.assertEqual([one["verified"] for one in self.payments(f"{place} --unverified")], [False] * 5)
         self.assert_has(next(self.lines(f"--from {self.height} {place}")), height=self.height, verified=False)
 
+    def test_an_event_without_a_proof_is_marked_if_it_is_accepted(self) -> None:
+        with self.lying(lambda event: event.pop("header")) as url:
+            place = f"--dir a --node {url} --unverified"
+            lines = self.lines(f"--payments --account {self.bob} --from {self.height} {place}")
+            self.assert_has(next(lines), verified=False)
+
     def test_a_lying_node_is_an_error_or_is_passed_over(self) -> None:
         def detail(event: Any, has_receipt: bool = False) -> Any:
             return next(one for one in event["details"] if ("receipt" in one) == has_receipt)

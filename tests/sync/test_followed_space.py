@@ -2,10 +2,9 @@
 
 import os
 import signal
-import time
 import unittest
 
-from harness.program import TIMEOUT_SECONDS, binary, eventually, sandbox, suspend
+from harness.program import binary, eventually, sandbox, suspend
 
 BATCHES, RECORDS, VALUE_BYTES = 8, 4, 60_000
 
@@ -26,18 +25,18 @@ class FollowedSpace(unittest.TestCase):
                 program.write("batch.json", puts)
                 program("tx batch batch.json --node node0")
             chunks = program.folder / "testnet/node1/snapshots/chunks"
-            before, deadline = set(os.listdir(chunks)), time.monotonic() + TIMEOUT_SECONDS
+            before = set(os.listdir(chunks))
+            # The slow link keeps the fetch from ending before the node is suspended.
+            program("testnet link node0 --rate 2mbit")
             program.spawn("snapshot take --node node0")
-            # The fetch takes less time than `eventually` waits between two looks.
-            while not any("." not in name for name in set(os.listdir(chunks)) - before):
-                self.assertLess(time.monotonic(), deadline)
-                time.sleep(0.001)
+            eventually("a chunk has come", lambda: any("." not in name for name in set(os.listdir(chunks)) - before))
             # The removal is due every second, and an idle chain makes a block in each.
             suspend(follower)
             try:
                 program.reach("testnet/node0", program.status("testnet/node0")["height"] + 2)
             finally:
                 follower.send_signal(signal.SIGCONT)
+            program("testnet heal")
             height = program.status("testnet/node0")["snapshot"]["height"]
             eventually("it has it", lambda: follower.poll() or program.status("testnet/node1")["height"] >= height)
             self.assertIsNone(follower.poll())

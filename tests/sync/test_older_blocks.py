@@ -62,6 +62,10 @@ class FromPeers(Scene):
         self.assertEqual(self.net.block_of("heir", self.first), self.height)
         self.assertNotIn("backfill", (self.program.folder / "heir/tintype.toml").read_text())
         self.assert_has(self.program.status("heir"), problems=[], notices=[])
+        self.net.kill("heir")
+        self.net.start("heir")
+        self.assert_has(self.program.status("heir"), earliest_block=1)
+        self.assertEqual(self.net.block_of("heir", self.first), self.height)
 
     def test_a_stored_refusal_is_respected_until_it_is_removed(self):
         self.join_from_snapshot("lean", "--no-backfill")

@@ -207,7 +207,7 @@ class Diverged(Scene):
         program(f"remote add api {program.url('chosen/node4')} --dir desk")
         program("testnet stop node4 --dir chosen")
         cls.printed = text_of(program, "testnet diverge node2 --dir chosen")
-        cls.height = program("verify roots --dir chosen", 4)["height"]
+        cls.height = int(re.search(r"halted at block (\d+)", cls.printed)[1])
         program("testnet start node4 --dir chosen")
 
     def test_commands_with_chosen_nodes_name_a_divergence_and_their_advice_works(self):

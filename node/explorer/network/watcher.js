@@ -142,7 +142,9 @@ export class Watcher {
     try {
       const response = await open(withToken(url), '/v1/status', { signal: AbortSignal.timeout(ANSWER_MAX_MS) });
       this.#network.readClock(response.headers.get('date'), Date.now());
-      this.#network.answered(url, parseJson(await response.text()), Date.now());
+      const status = parseJson(await response.text());
+      if (!Array.isArray(status.problem_details)) throw new Error('the answer is no status');
+      this.#network.answered(url, status, Date.now());
     } catch (/** @type {any} */ error) {
       // A request that outlasts its limit by far has failed because the browser froze this page.
       if (token !== tokenOf(url) || Date.now() > askedAt + 2 * ANSWER_MAX_MS) return this.#readStatus(url);

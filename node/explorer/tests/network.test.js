@@ -174,7 +174,6 @@ test("an absence is measured with the node's clock", () => {
 test('what no node tells is unknown, whatever the certificates have', () => {
   const network = testnet(4);
   network.endpoints.splice(1);
-  // Nodes of earlier releases lack the fields.
   for (const fields of [UNKNOWN, { absent_validators: undefined, fault_tolerance: undefined }]) {
     says(network, 'node0', fields);
     network.certificates.add({ height: 11, round: 0, proposer: 'a0', signers: ['a0', 'a1', 'a2', 'a3'], arrived: START });

@@ -4,15 +4,22 @@ use super::{
     snapshots::{chain, listed},
     test_peer::TestPeer,
 };
-use harness::{in_process::Net, wait::wait_for};
+use harness::{
+    in_process::{Net, change_config},
+    wait::wait_for,
+};
 use ledger::{
+    codec,
     genesis::{Generated, PROTOCOL_VERSION},
     hash::ChainId,
     keys::SecretKey,
-    units::Height,
+    test_chain,
+    transaction::Operation,
+    units::{Amount, Height},
 };
 use node::config::NodeDir;
 use p2p::{Event, Peer, Reply, Request, Response, SnapshotOffer, Status};
+use serde_json::json;
 use snapshot::{
     chunk::ChunkId,
     manifest::{Manifest, ManifestId},
@@ -44,25 +51,37 @@ pub struct Chain {
 
 impl Chain {
     /// Creates a chain with snapshots at heights 10, 20 and 30.
+    ///
+    /// A node skips a snapshot while it writes the one before. So the chain makes no empty blocks,
+    /// and gets no transaction until each snapshot is written.
     pub fn ended() -> Self {
-        loop {
-            let (folder, dir) = chain(100);
-            with_many_chunks(&dir);
-            let net = Net::start(std::slice::from_ref(&dir), |_, _| {});
-            let heights = wait_for("its snapshots", || {
-                let heights = listed(&net);
-                heights
-                    .iter()
-                    .any(|height| *height >= 30)
-                    .then_some(heights)
+        let (folder, dir) = chain(100);
+        with_many_chunks(&dir);
+        change_config(&dir, |c| c.timing.idle_block_interval_ms = 600_000);
+        let (mut genesis, key) = (dir.genesis().unwrap(), dir.key().unwrap());
+        genesis.accounts[0].address = key.address();
+        fs::write(dir.genesis_file(), serde_json::to_vec(&genesis).unwrap()).unwrap();
+        let net = Net::start(std::slice::from_ref(&dir), |_, _| {});
+        net.reach(0, 0);
+        let mut nonces = 0..;
+        let mut commit_block = || {
+            let (to, amount) = (key.address(), Amount(0));
+            let (nonce, transfer) = (nonces.next().unwrap(), Operation::Transfer { to, amount });
+            let signed = test_chain::signed(genesis.chain_id(), &key, nonce, 1_000, vec![transfer]);
+            let body = json!({"transaction": hex::encode(codec::encode(&signed))});
+            wait_for("a block", || {
+                net.post(0, "/v1/transactions?wait=5", &body)?["height"].as_u64()
+            })
+        };
+        for height in [10, 20, 30] {
+            while commit_block() < height {}
+            wait_for("a snapshot", || {
+                listed(&net).contains(&height).then_some(())
             });
-            net.stop();
-            // A node skips snapshots while its disk is busy. Then try again with a new chain.
-            if [10, 20, 30].iter().all(|height| heights.contains(height)) {
-                let store = Store::open(&dir.snapshots()).unwrap();
-                return Self { dir, store, folder };
-            }
         }
+        net.stop();
+        let store = Store::open(&dir.snapshots()).unwrap();
+        Self { dir, store, folder }
     }
 
     /// A folder with the given name beside the chain's.

@@ -1,6 +1,7 @@
 //! Approves changes as operators do who have only the folder of one node, with its key.
 
 use crate::{
+    load::Load,
     net::Testnet,
     program::{number, text, with_json},
     wait::eventually,
@@ -73,6 +74,7 @@ fn operators_with_one_key_each_change_the_chain() {
     parameters_are_pasted_and_signed_elsewhere(&operators);
     slips_are_refused(&operators);
 
+    let load = Load::light(&net);
     net.kill("node3");
     let absent = key(78).public_key().to_bech32();
     let fatal = format!("tx validator replace node2 {absent} --timeout 1");
@@ -85,6 +87,8 @@ fn operators_with_one_key_each_change_the_chain() {
         // so only one key may change between two snapshots.
         net.advance_to_snapshot(&["node0"]);
     }
+    load.wait_for(1);
+    committed.extend(load.finish());
     net.assert_all_have(&committed, 4);
     assert_eq!(operators[1].validators(1), keys);
     operators[1].fails("tx transfer node1 node2 0", 2, "invalid_address");

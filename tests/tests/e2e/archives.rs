@@ -242,11 +242,11 @@ fn a_resynced_node_has_a_correct_state_and_votes_at_the_height_that_waits_for_it
 
 #[test]
 fn regular_backups_continue_after_a_node_fails_and_replace_old_ones() {
-    let net = Testnet::up_with("--validators 1 --followers 1 --snapshot-interval 10");
-    let first = net.advance_to_snapshot(&["node0", "node1"]);
+    let net = Testnet::up_with("--snapshot-interval 10");
+    let first = net.advance_to_snapshot(&["node0"]);
     let folder = net.temp_path("backups");
     let to = folder.to_str().unwrap();
-    let line = format!("snapshot export latest --every 10 --keep 2 {to} --node node1,node0");
+    let line = format!("snapshot export latest --every 10 --keep 2 {to}");
     let mut backup = net.command(&split_args(&line));
     let mut backup = ChildProcess::start(backup.stdout(Stdio::null()));
     let heights = || -> Vec<u64> {
@@ -261,17 +261,11 @@ fn regular_backups_continue_after_a_node_fails_and_replace_old_ones() {
         let is_exported = heights.iter().any(|height| *height >= first);
         is_exported.then_some(()).ok_or(format!("{heights:?}"))
     });
-    net.kill("node1");
-    for _ in 0..3 {
-        let height = net.advance_to_snapshot(&["node0"]);
-        // Without the report of node1, only the next snapshot closes the picture.
-        wait_for("the previous snapshot to be exported", || {
-            heights().into_iter().find(|found| *found >= height - 10)
-        });
-    }
-    eventually("only two later snapshots are left", || {
+    net.kill("node0");
+    eventually("two later snapshots are exported", || {
+        net.ok("tx transfer alice bob 1");
         let heights = heights();
-        let all_later = heights.iter().all(|height| *height > first);
+        let all_later = heights.iter().all(|height| *height > first + 10);
         (all_later && heights.len() == 2)
             .then_some(())
             .ok_or(format!("{heights:?}"))

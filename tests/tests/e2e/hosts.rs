@@ -8,10 +8,10 @@ use crate::{
     wait::{TIMEOUT, eventually},
 };
 use client::Client;
-use serde_json::{Deserializer, Value, json};
+use harness::fake_node;
+use serde_json::{Value, json};
 use std::{
-    io::{BufRead, BufReader, Write},
-    net::TcpListener,
+    io::Read,
     sync::{
         Arc, OnceLock,
         mpsc::{self, Receiver},
@@ -20,41 +20,28 @@ use std::{
 
 const NAMES: [&str; 4] = ["paris", "rome", "oslo", "bern"];
 
-/// A proxy that passes on reads. The first proxy that gets a `POST` writes its URL into `broken`,
-/// and hangs up on every `POST`. Returns the proxy's URL, and the heads of those requests.
+/// A proxy that passes on reads. The first proxy that gets a `POST` writes its node's URL into
+/// `broken`, and hangs up on every `POST`. Returns the proxy's URL, and the heads of those requests.
 fn proxy(url: &str, broken: Arc<OnceLock<String>>) -> (String, Receiver<String>) {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let own_url = format!("http://{}", listener.local_addr().unwrap());
     let (node, (posted, posts)) = (Client::new("node", url), mpsc::channel());
-    let name = own_url.clone();
-    std::thread::spawn(move || {
-        for mut stream in listener.incoming().flatten() {
-            let (mut head, mut reader) = (String::new(), BufReader::new(&stream));
-            while reader.read_line(&mut head).is_ok_and(|bytes| bytes > 2) {}
-            let Some(path) = head.split(' ').nth(1) else {
-                continue;
-            };
-            let answer = if head.starts_with("GET ") {
-                node.fetch(path, TIMEOUT).ok()
-            } else if *broken.get_or_init(|| name.clone()) == name {
-                let _ = posted.send(head.to_lowercase());
-                None
-            } else {
-                let body = Deserializer::from_reader(reader)
-                    .into_iter::<Value>()
-                    .next();
-                let answer = node.post::<_, Value>(path, &body.unwrap().unwrap(), TIMEOUT);
-                answer
-                    .ok()
-                    .map(|answer| (200, answer.to_string().into_bytes()))
-            };
-            if let Some((status, body)) = answer {
-                let length = body.len();
-                let head = format!(
-                    "HTTP/1.1 {status} -\r\nConnection: close\r\nContent-Length: {length}\r\n\r\n"
-                );
-                let _ = stream.write_all(&[head.into_bytes(), body].concat());
-            }
+    let url = url.to_owned();
+    let own_url = fake_node::listen(move |mut request| {
+        let answer = if request.head.starts_with("GET ") {
+            let answer = node.fetch(request.target(), TIMEOUT).ok();
+            answer.map(|(status, body)| (status, String::from_utf8(body).unwrap()))
+        } else if *broken.get_or_init(|| url.clone()) == url {
+            let _ = posted.send(request.head.to_lowercase());
+            None
+        } else {
+            let mut body = vec![0; request.body_bytes()];
+            request.connection.read_exact(&mut body)?;
+            let body: Value = serde_json::from_slice(&body)?;
+            let answer = node.post::<_, Value>(request.target(), &body, TIMEOUT).ok();
+            answer.map(|answer| (200, answer.to_string()))
+        };
+        match answer {
+            Some((status, body)) => request.send(fake_node::response(status, &body)),
+            None => Ok(()),
         }
     });
     (own_url, posts)

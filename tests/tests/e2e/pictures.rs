@@ -53,6 +53,9 @@ fn pictures_show_waiting_transactions() {
 
     net.wait_for_commit(id);
     let taken = net.ok("snapshot take");
+    let list = net.ok("picture list");
+    let listed = json!({"height": height, "waiting": waiting.len(), "missing": []});
+    assert!(array(&list, "pictures").contains(&listed), "{list}");
     let changes = net.ok(&format!("picture diff {height} {}", taken["height"]));
     assert!(
         array(&changes, "committed").contains(&json!(id)),

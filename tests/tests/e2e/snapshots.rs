@@ -83,7 +83,7 @@ fn all_nodes_take_equal_snapshots_that_can_be_listed_and_shown() {
 
 #[test]
 fn a_node_restarts_from_its_snapshot_and_finds_earlier_transactions_by_id() {
-    let net = up(1);
+    let net = up(2);
     let mut transfers = vec![net.transfer("alice", "bob", 1)];
     transfers.extend(net.advance_to(22));
     let snapshot = listed(&net, "node0", 20);
@@ -91,8 +91,9 @@ fn a_node_restarts_from_its_snapshot_and_finds_earlier_transactions_by_id() {
     net.kill_all();
     net.ok("testnet --detach");
     assert_eq!(listed(&net, "node0", 20), snapshot);
-    net.assert_all_have(&transfers, 1);
     net.assert_still_committed(&transfers[..1]);
+    transfers.extend(net.advance_to(net.height() + 1));
+    net.assert_all_have(&transfers, 2);
     net.advance_to_snapshot(&["node0"]);
     assert_eq!(net.ok("query account bob")["balance"], 1_000_002);
 }

@@ -13,7 +13,7 @@ fn absolute_paths(line: &str) -> impl Iterator<Item = &Path> {
     words.filter(|path| path.has_root())
 }
 
-/// Whoever pastes a path of their machine takes it from their home, or from beside the checkout.
+/// Whoever pastes a path of their machine takes it from a home folder, or from beside the checkout.
 #[test]
 fn nothing_names_a_folder_of_this_machine() {
     let checkout = root().canonicalize().unwrap();
@@ -21,7 +21,9 @@ fn nothing_names_a_folder_of_this_machine() {
     let is_personal = |folder: &PathBuf| {
         folder.parent().is_some() && !SYSTEM_FOLDERS.iter().any(|one| folder.starts_with(one))
     };
-    let own = Vec::from_iter(own.into_iter().flatten().filter(is_personal));
+    let mut own = Vec::from_iter(own.into_iter().flatten().filter(is_personal));
+    // Where Linux and macOS keep the home folders.
+    own.extend(["/home", "/Users"].map(PathBuf::from));
     let is_own = |path: &&Path| own.iter().any(|one| path.starts_with(one) && path != one);
     let mut breaches = Vec::new();
     for file in files() {

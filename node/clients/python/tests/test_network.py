@@ -90,11 +90,12 @@ class ChangingNodes(unittest.TestCase):
         self.assertEqual(after.nonce - before.nonce, PAYMENTS)
 
     def test_the_validators_change(self) -> None:
-        """A later state is verified from the genesis, although one of two validators was replaced."""
+        """A later state is verified from the genesis, although both validators were replaced."""
         testnet = Testnet("--validators", "2")
         self.addCleanup(testnet.stop)
-        testnet.run("testnet", "add", "--validator")
-        removed = testnet.run("tx", "validator", "remove", "node0")
+        for old in ("node0", "node1"):
+            testnet.run("testnet", "add", "--validator")
+            removed = testnet.run("tx", "validator", "remove", old)
         client = testnet.client()
         # This node lies about the validators, which are needed to verify the answers of all nodes.
         client.nodes.insert(0, LyingNode(testnet.urls[1], {"validators": []}))

@@ -162,16 +162,6 @@ class Payments(unittest.TestCase):
         client.nodes[0].lines = lambda path, seconds: lines(path.replace(stranger, self.shop), seconds)
         self.assertRaisesRegex(Error, "does not concern", list, client.events(start=self.start, account=stranger))
 
-    def test_a_node_that_refuses_to_send_proofs(self):
-        def old(**options):
-            client = self.enterContext(Client(*self.net.urls, trust=self.net.genesis, **options))
-            lines = client.nodes[0].lines
-            client.nodes[0].lines = lambda path, seconds: lines(path.replace("proof=", "unknown="), seconds)
-            return client
-
-        self.assertRaisesRegex(Error, r"\(unverified\): update that node", self.all_of, old())
-        self.assertEqual([one.verified for one in self.all_of(old(unverified=True))], [False] * 5)
-
     def test_a_failed_transaction_pays_nothing_and_a_newer_operation_stops_the_payments(self):
         event = next(self.client.events(start=self.batch.height, account=self.shop))
         failed = replace(event, details=(replace(event.details[0], outcome="insufficient_balance"),))

@@ -286,7 +286,7 @@ class ProofChecker:
     def history_page(self, page: HistoryPage, document: Document) -> list[HistoryItem]:
         """Verifies the items of a page with the proofs in its `document`. Items before a checkpoint stay unverified."""
         with checking():
-            saved = from_json(tuple[CertifiedHeader, ...], document.get("headers"))
+            saved = from_json(tuple[CertifiedHeader, ...], document.get("headers", []))
             headers = {one.header.height: one for one in saved}
 
             @cache

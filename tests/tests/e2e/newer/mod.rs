@@ -78,8 +78,8 @@ fn newer_data_is_refused_and_left_untouched() {
     a_newer_index_is_refused_until_it_is_deleted(&net, &dir);
 }
 
-/// All commands share `check_files`. So a node's start meets each kind, and the other commands
-/// meet the first kind and the last one that it checks.
+/// All commands share `check_files`. So each way to start a node meets each kind, and the other
+/// commands meet the first kind and the last one that it checks.
 fn newer_files_are_refused(net: &Testnet, dir: &NodeDir) {
     let supported = contents(dir.path());
     for (index, write) in KINDS.iter().enumerate() {
@@ -99,7 +99,8 @@ fn newer_files_are_refused(net: &Testnet, dir: &NodeDir) {
             "snapshot import ARCHIVE node0",
         ];
         let meets_all = index == 0 || index == KINDS.len() - 1;
-        for line in if meets_all { &lines[..] } else { &lines[..1] } {
+        let is_tried = |line: &&str| meets_all || line.starts_with("node ");
+        for line in lines.into_iter().filter(is_tried) {
             assert_refused(net, line, &newer.path, &newer.has);
             assert!(contents(dir.path()) == before, "`{line}`: {}", newer.has);
         }

@@ -8,6 +8,7 @@ import unittest
 from datetime import timedelta
 from unittest import mock
 
+from harness.program import fetch
 from harness.proxy import FakeNode
 
 from tests.testnet import Testnet
@@ -199,7 +200,18 @@ class SlipsTest(unittest.TestCase):
         self.assertLess(len(client.save_proof(transaction=sent.id)), 4000)
         self.assertEqual([path for path in paths if "/blocks" in path], [])
 
-    def test_an_id_that_is_no_hex_is_refused(self):
+    def test_a_node_that_leaves_out_the_paths_is_skipped(self):
+        def without_proof(path, answer):
+            if "/transactions" not in path:
+                return answer
+            return 200, json.dumps(fetch(self.url + path.replace("proof=true", "proof=false"))).encode()
+
+        sent = self.sender(self.testnet.client()).send(self.pay)
+        self.proxy.change = without_proof
+        for read in (lambda one: one.transaction(sent.id), lambda one: next(one.history(account=self.bob.address))):
+            alone = Client(self.proxy.url, trust=self.testnet.genesis)
+            self.assertRaisesRegex(NotVerifiedError, r"\(unverified\)", read, alone)
+            self.assertTrue(read(Client(self.proxy.url, self.url, trust=self.testnet.genesis)).verified)
         self.assertRaisesRegex(RefusedError, "bad_request", self.testnet.client().transaction, "xyz")
 
     def test_subjects_as_the_releases_took_them(self):
