@@ -211,23 +211,24 @@ class Restart(unittest.TestCase):
             self.assertIn("a link that leads nowhere", program("testnet start node0", 1)["error"]["message"])
 
     def test_a_chain_that_stopped_at_a_snapshot_between_two_steps_finishes_the_transaction(self):
-        """`b` never runs, and its first turn holds up the chain after the first or second step."""
+        """A second validator never runs, and its first turn holds up the chain after the first step."""
         with sandbox(binary()) as program:
             parameters = {"operations_max": 2000, "transaction_bytes_max": 1_000_000, "entry_deposit": 0}
-            net = Network(program, {"a": 9, "b": 0}, idle_ms=HOUR_MS, **parameters)
+            net = Network(program, {"a": 9}, idle_ms=HOUR_MS, **parameters)
             large = {"protocol_version": 10, "generated": {"seed": 0, "count": 100_000}}
             program.write("a/genesis.json", program.read(net.genesis) | large)
             set_timing(program, "a", propose_timeout_ms=HOUR_MS)
             net.running["a"] = program.start_node("a", BUDGET)
             program.reach("a", 0)
             net.chain = program.status("a")["chain_id"]
-            net.commit("a", net.sign("alice", CreateSpace("notes")))
-            height = net.commit("a", net.sign("a", Approve(ChangeValidator(net.keys["b"].public_key, 1)))) + 1
+            # The next block has the approval, and the one after it the step.
+            height = net.commit("a", net.sign("alice", CreateSpace("notes"))) + 2
+            # The validators take turns in the order of their addresses.
+            keys, must_be_first = iter(SecretKey.create, None), (height + 1) % 2 == 0
+            absent = next(key for key in keys if (key.address < net.keys["a"].address) == must_be_first)
+            self.assertEqual(net.commit("a", net.sign("a", Approve(ChangeValidator(absent.public_key, 1)))), height - 1)
             long = net.sign("alice", *(Put("notes", b"key%d" % number, b"new") for number in range(2000)))
             net.send("a", [long])
-            # The validators take turns in the order of their addresses.
-            proposers = sorted("ab", key=lambda node: net.keys[node].address)
-            height += proposers[(height + 1) % 2] == "a"
             program.reach("a", height)
             self.assertIn('"step"', request(f"{program.url('a')}/v1/blocks/{height}?details=true")[1])
             self.assertEqual(program("snapshot take --local --dir a")["height"], height)

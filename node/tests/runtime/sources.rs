@@ -58,7 +58,7 @@ impl Chain {
         let (folder, dir) = chain(100);
         with_many_chunks(&dir);
         change_config(&dir, |c| c.timing.idle_block_interval_ms = 600_000);
-        let (mut genesis, key) = (dir.genesis().unwrap(), dir.key().unwrap());
+        let (mut genesis, key) = (dir.genesis().unwrap(), test_chain::key(99));
         genesis.accounts[0].address = key.address();
         fs::write(dir.genesis_file(), serde_json::to_vec(&genesis).unwrap()).unwrap();
         let net = Net::start(std::slice::from_ref(&dir), |_, _| {});
